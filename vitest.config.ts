@@ -1,5 +1,5 @@
 import { withCompiled } from './test/compiled.ts';
-// Looked for here, before the workers start: what is missing is said once.
+// Looks for etcd before the workers start, so that a missing binary is reported only once.
 import './test/etcd_process.ts';
 
 export default withCompiled({
@@ -18,7 +18,7 @@ export default withCompiled({
     // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
     testTimeout: 120_000,
     hookTimeout: 120_000,
-    // The code under test keeps no state between runs (a rule of the house), so files may share a worker's modules.
+    // The code under test must keep no state between runs, so test files can share a worker's modules.
     isolate: false,
     // Vitest leaves a core free, which is half of a small machine.
     maxWorkers: '100%',

@@ -1,11 +1,11 @@
 /**
- * The table of commands, and one command line from its words to the exit code. Commands are loaded when they are named: most of them bring
- * the simulator.
+ * The command table, and the dispatch from arguments to an exit code. A command's module is loaded on demand,
+ * because most of them import the simulator.
  */
 import { CommanderError } from 'commander';
 import { printError, printOut } from '../core/serve/host/printing.ts';
 import { version } from '../core/version.ts';
-import { brokenBy, exitCodes } from '../sim/api/errors.ts';
+import { describeInputError, exitCodes } from '../sim/api/errors.ts';
 import { UsageError } from '../sim/base/usage_error.ts';
 import { CliCommand, type ExitCode } from './shared/command.ts';
 
@@ -16,7 +16,7 @@ interface CommandEntry {
   readonly name: string;
   /** One line for `detcd --help`. */
   readonly summary: string;
-  /** Most commands bring the simulator, which takes longer to load than many take to answer. */
+  /** Imports the command. It is lazy because loading the simulator takes longer than many commands run. */
   readonly load: () => Promise<Definition>;
 }
 
@@ -24,107 +24,107 @@ interface CommandEntry {
 export const commands: readonly CommandEntry[] = [
   {
     name: 'list',
-    summary: 'show the catalogue of scenarios',
+    summary: 'list the built-in scenarios',
     load: async () => (await import('./commands/list.ts')).defineList,
   },
   {
     name: 'run',
-    summary: 'run a scenario, judge it, write its trace and timeline',
+    summary: 'run a scenario, check it, and write its trace and report',
     load: async () => (await import('./commands/run.ts')).defineRun,
   },
   {
     name: 'view',
-    summary: 'open the page: lessons, a live cluster, a trace, or a system of your own',
+    summary: 'open the viewer: lessons, a live cluster, a trace, or your own scenario',
     load: async () => (await import('./commands/view.ts')).defineView,
   },
   {
     name: 'replay',
-    summary: 'run a trace file again and compare',
+    summary: 'replay a trace and compare the result with it',
     load: async () => (await import('./commands/replay.ts')).defineReplay,
   },
   {
     name: 'shrink',
-    summary: 'make a failing run smaller while its violation stays',
+    summary: 'reduce a failing run to the faults that reproduce its violation',
     load: async () => (await import('./commands/shrink.ts')).defineShrink,
   },
   {
     name: 'fork',
-    summary: 'continue a run from any virtual time under other faults',
+    summary: 'continue a run from any virtual time with different faults',
     load: async () => (await import('./commands/fork.ts')).defineFork,
   },
   {
     name: 'explore',
-    summary: 'search beyond chance: every order of events in a small cluster, or runs that reach new states',
+    summary: 'search systematically: all event orders of a small cluster, or coverage-guided runs',
     load: async () => (await import('./commands/explore.ts')).defineExplore,
   },
   {
     name: 'swarm',
-    summary: 'run many seeds on all cores, group the failures',
+    summary: 'run many seeds on all cores and group the failures',
     load: async () => (await import('./commands/swarm.ts')).defineSwarm,
   },
   {
     name: 'report',
-    summary: "turn a swarm's results into a table or a page",
+    summary: "summarize a swarm's results as a table or as HTML",
     load: async () => (await import('./commands/swarm.ts')).defineReport,
   },
   {
     name: 'fleet',
-    summary: 'run seeds around the clock on many machines, over Postgres',
+    summary: 'run seeds continuously on many machines, coordinated through Postgres',
     load: async () => (await import('./commands/fleet.ts')).defineFleet,
   },
   {
     name: 'bugs',
-    summary: 'show, reproduce and hunt the planted bugs',
+    summary: 'list, reproduce and search for known etcd bugs',
     load: async () => (await import('./commands/bugs.ts')).defineBugs,
   },
   {
     name: 'compare',
-    summary: 'put the same trouble to several systems, and show a table',
+    summary: 'inject the same fault into several systems and compare them',
     load: async () => (await import('./commands/compare.ts')).defineCompare,
   },
   {
     name: 'diff',
-    summary: 'find the first event in which two runs differ',
+    summary: 'find the first event at which two runs differ',
     load: async () => (await import('./commands/diff.ts')).defineDiff,
   },
   {
     name: 'convert',
-    summary: 'write a trace in another format: JSON lines, for Perfetto, or as a page',
+    summary: "convert a trace to JSON lines, Perfetto's format or HTML",
     load: async () => (await import('./commands/convert.ts')).defineConvert,
   },
   {
     name: 'check',
-    summary: 'judge recorded histories, or check that a scenario replays exactly',
+    summary: 'check recorded histories, or check that a scenario is deterministic',
     load: async () => (await import('./commands/check.ts')).defineCheck,
   },
   {
     name: 'dump-logs',
-    summary: "print a member directory's log: ours or a real etcd's",
+    summary: 'print the WAL of a detcd or etcd data directory',
     load: async () => (await import('./commands/dump_logs.ts')).defineDumpLogs,
   },
   {
     name: 'dump-db',
-    summary: "print a member's database or one of its buckets: ours or a real etcd's",
+    summary: 'print the backend database of a detcd or etcd data directory',
     load: async () => (await import('./commands/dump_db.ts')).defineDumpDb,
   },
   {
     name: 'export',
-    summary: "write a simulated member's directory as it was at a virtual time",
+    summary: "write a simulated member's data directory as of a virtual time",
     load: async () => (await import('./commands/export.ts')).defineExport,
   },
   {
     name: 'import',
-    summary: "run a scenario on real members' directories: ours or a real etcd's",
+    summary: 'run a scenario on existing detcd or etcd data directories',
     load: async () => (await import('./commands/import.ts')).defineImport,
   },
   {
     name: 'serve',
-    summary: 'run a member for real: gRPC and HTTP clients, on the real clock and disk',
+    summary: 'run a member as a real server, with gRPC and HTTP endpoints',
     load: async () => (await import('./commands/serve.ts')).defineServe,
   },
   {
     name: 'ctl',
-    summary: "ask and command members, detcd's or etcd's own, in etcdctl's words",
+    summary: 'an etcdctl-compatible client for detcd and etcd',
     load: async () => (await import('./commands/serve.ts')).defineCtl,
   },
 ];
@@ -135,7 +135,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   return runLoaded(args, entry === undefined ? {} : { [entry.name]: await entry.load() });
 }
 
-/** The same, given the definition of at least the command that `args` names. */
+/** Like `runCommandLine`, with the definition of the command that `args` names already loaded. */
 export function runLoaded(
   args: readonly string[],
   definitions: Readonly<Record<string, Definition>>,
@@ -152,7 +152,7 @@ export function runLoaded(
       outputError: (text) => printError(text.replace(/:\/\/.*'/, "://...'")),
     })
     .showHelpAfterError('`detcd --help` lists the commands.')
-    .addHelpText('after', '\nTry: detcd run leader-isolated --seed 7');
+    .addHelpText('after', '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-isolated --seed 7');
   for (const { name, summary } of commands) {
     const command = program
       .command(name)
@@ -175,7 +175,7 @@ function reportError(error: unknown): number {
   if (!(error instanceof Error)) throw error;
   // By name, because a scenario's file may import another copy of detcd.
   const message =
-    error instanceof UsageError || error.name === 'UsageError' ? error.message : brokenBy(error);
+    error instanceof UsageError || error.name === 'UsageError' ? error.message : describeInputError(error);
   if (message === null) throw error;
   printError(`${message}\n`);
   return exitCodes.usage;

@@ -1,6 +1,6 @@
 import { runCommandLine } from './command_line.ts';
 
-// Whoever reads the output may have seen enough (`| head`).
+// The reader of a pipe may exit early, as `| head` does. That is not an error.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit();

@@ -1,10 +1,13 @@
 /**
- * Planted bugs: each switch turns one condition of the right code the wrong way round, mostly as etcd once had it. All are off unless a
- * test, a lesson or `--bug` turns one on; code asks `bugs.has(id)`. Checkers can't see them (test/tidy forbids it). What each bug is, and
- * the script that shows it, stands in scenarios/bugs.
+ * Injected bugs. Each switch changes one condition of the correct code, usually to reproduce a bug that etcd
+ * once had. All are off unless a test, a tutorial or `--bug` turns one on. Code tests a switch with
+ * `bugs.has(id)`.
+ *
+ * Checkers must not read the switches (test/tidy enforces this). scenarios/bugs describes each bug and has
+ * the script that reproduces it.
  */
 export const bugIds = [
-  // Apply, durability, the database.
+  // Apply, durability and the backend database.
   'index-before-data',
   'defrag-forgets-index',
   'index-of-old-backend',
@@ -16,7 +19,7 @@ export const bugIds = [
   'promotion-not-saved',
   'deletes-hidden-from-readers',
   'emptied-buffer-returns',
-  // The disk and the log on it.
+  // Disk and WAL.
   'log-cut-at-any-damage',
   'torn-tail-is-fatal',
   'log-chain-per-file',
@@ -24,7 +27,7 @@ export const bugIds = [
   'log-reopens-at-start',
   'meta-before-data',
   'page-freed-early',
-  // Watches and what compactions leave them.
+  // Watches and compaction.
   'watch-progress-overtakes',
   'watch-back-in-time',
   'watch-skips-starved',
@@ -48,7 +51,7 @@ export const bugIds = [
   'tokens-off-after-snapshot',
   'open-end-as-single-key',
   'txn-half-checked',
-  // Raft: the log and its commits.
+  // Raft log replication and commit.
   'commit-earlier-term',
   'respond-before-fsync',
   'self-counted-at-append',
@@ -56,7 +59,7 @@ export const bugIds = [
   'page-counts-as-all',
   'heartbeat-commit-unclipped',
   'snapshot-left-by-ack-only',
-  // Reads that rest on raft.
+  // Linearizable reads.
   'local-reads',
   'read-before-commit',
   'read-context-by-bytes',
@@ -64,7 +67,7 @@ export const bugIds = [
   'lease-without-check-quorum',
   'singleton-reads-early',
   'lock-without-recheck',
-  // Changes of the membership.
+  // Membership changes.
   'silent-to-lower-leader',
   'silent-to-lower-prevote',
   'two-pending-conf-changes',
@@ -78,7 +81,7 @@ export const bugIds = [
 export type BugId = (typeof bugIds)[number];
 export type BugSwitches = ReadonlySet<BugId>;
 
-/** What production runs with. */
+/** The empty set of injected bugs, used in production. */
 export const noBugs: BugSwitches = new Set();
 
 const known: ReadonlySet<string> = new Set(bugIds);

@@ -1,61 +1,71 @@
 /**
- * Everything the core needs from outside. No port returns a Promise: what takes time is submitted with a token and
- * completed later by calling the member with that token, so the same core runs on a virtual and on a real machine.
+ * The interfaces through which the core reaches the outside world. No port returns a Promise. The member
+ * submits a slow operation with a token, and the host later calls the member back with that token. This lets
+ * the same core run in the simulator and on a real machine.
  */
 import type { ByteString } from './base/bytes.ts';
 import type { NodeId, RequestId } from './base/ids.ts';
 
-/** Names a submitted operation or timer. Chosen by the member, given back to it in the completion; plain data. */
+/**
+ * Identifies a submitted operation or timer. The member chooses it, and the host passes it back on
+ * completion.
+ */
 export type Token = number;
 
-/** The member's own clock: it may be offset, drift or jump against the others'. Integer nanoseconds below 2^53. */
+/** The member's local clock. It may be offset, drift or jump relative to other members' clocks. */
 export interface Clock {
-  /** Nanoseconds since an arbitrary origin; never goes back. */
+  /** Monotonic time in nanoseconds since an arbitrary origin. An integer below 2^53. */
   nowNs(): number;
-  /** Nanoseconds since 1970: the time of day, for what people or other programs are to read. It may jump. */
+  /** Wall-clock time in nanoseconds since the Unix epoch. It may jump. */
   wallNs(): bigint;
-  /** After `delayNs` on this clock the member gets `onTimer(token)`. */
+  /** Calls the member's `onTimer(token)` after `delayNs` on this clock. */
   armTimer(token: Token, delayNs: number): void;
 }
 
-/** Names a client's watch stream for its lifetime. */
+/** Identifies a client's watch stream. */
 export type StreamId = number;
 
-/** Everything that travels, by its role. */
+/** The payload types that a `Network` carries. */
 export interface Traffic {
   readonly message: unknown;
   readonly request: unknown;
   readonly response: unknown;
   readonly watchRequest: unknown;
   readonly watchResponse: unknown;
-  readonly peerCall: unknown;
-  readonly peerAnswer: unknown;
+  readonly peerRequest: unknown;
+  readonly peerResponse: unknown;
 }
 
-/** Peers and clients. A send may be lost, delayed, duplicated or reordered; nothing is reported back. */
+/**
+ * Communication with peers and clients. A message may be lost, delayed, duplicated or reordered without
+ * notice.
+ */
 export interface Network<T extends Traffic> {
-  /** The message must never be changed after it was sent. */
+  /** Sends a Raft message. The caller must not mutate it afterwards. */
   send(to: NodeId, message: T['message']): void;
   /**
-   * Sends a snapshot's message with its database file, which must never be changed. Unlike a message it is told how it went:
-   * `onSnapshotSent`.
+   * Sends a MsgSnap with its database file, which the caller must not mutate afterwards. The outcome is
+   * reported through `onSnapshotSent`.
    */
   sendSnapshot(to: NodeId, message: T['message'], database: Uint8Array): void;
-  /** Answers a client's request that reached this member. */
+  /** Sends the response to a client request. */
   respond(request: RequestId, response: T['response']): void;
-  /** Sends the next answer of a watch stream. The client takes it when it can: then `onWatchTaken`. */
+  /** Sends the next response on a watch stream. `onWatchTaken` is called when the client has consumed it. */
   sendWatch(stream: StreamId, response: T['watchResponse']): void;
-  /** Ends a stream from this side. */
+  /** Closes a watch stream from the server side. */
   closeWatch(stream: StreamId, reason: string): void;
-  /** Asks another member something. The answer, or that there is none, comes as `onPeerAnswer(token, ...)`. */
-  callPeer(to: NodeId, call: T['peerCall'], token: Token): void;
-  /** Answers what another member asked. */
-  answerPeer(call: RequestId, answer: T['peerAnswer']): void;
+  /** Sends an RPC to another member. The response or failure is delivered to `onPeerResponse(token, ...)`. */
+  callPeer(to: NodeId, call: T['peerRequest'], token: Token): void;
+  /** Sends the response to another member's RPC. */
+  respondToPeer(call: RequestId, response: T['peerResponse']): void;
 }
 
 export type DiskErrorCode = 'EIO' | 'ENOSPC' | 'ENOENT' | 'EROFS';
 
-/** A read that failed. Writes and syncs never throw: their errors arrive with the next completed sync of the file. */
+/**
+ * Thrown by a failed read. Writes and syncs never throw: the file's next sync completion reports their
+ * errors.
+ */
 export class DiskError extends Error {
   override readonly name = 'DiskError';
   readonly code: DiskErrorCode;
@@ -69,27 +79,33 @@ export class DiskError extends Error {
 }
 
 /**
- * Content that is known, and whose bytes are made when somebody reads them: the same ones at any time, `length` of them. A real disk
- * wants them at once. A simulated one mostly never does, for most pages of a database are written again before anybody reads them.
+ * Lazily serialized content. `bytes()` must always return the same `length` bytes.
+ *
+ * A real disk serializes it immediately. A simulated disk rarely has to, because most database pages are
+ * overwritten before they are read.
  */
 export interface BytesOnDemand {
   readonly length: number;
   bytes(): Uint8Array;
 }
 
-/** The bytes of what is written, made now if they have not been. */
+/** Returns the bytes of a write, serializing lazy content if necessary. */
 export function bytesOf(written: Uint8Array | BytesOnDemand): Uint8Array {
   return written instanceof Uint8Array ? written : written.bytes();
 }
 
 /**
- * A member's directory behind a page cache, with POSIX' promises and no more: writes, truncates, renames and removals are
- * visible to reads at once and survive a crash only after `sync` of the file (its bytes) and `syncDirectory` (its name).
- * Paths are relative with '/' between parts. Reads are synchronous: a member reads only while it recovers, and the backend's
- * pages are memory.
+ * A member's data directory behind a page cache, with only the POSIX guarantees. Writes, truncates, renames
+ * and removals are visible to reads immediately. File contents survive a crash only after `sync`, and
+ * directory entries only after `syncDirectory`.
+ *
+ * Paths are relative and use '/'. Reads are synchronous, because a member reads only during recovery and
+ * keeps the backend's pages in memory.
  */
 export interface Disk {
-  /** Writes at an offset; the file is created if missing and zero-filled up to the offset. Bytes that are there are copied. */
+  /**
+   * Writes at an offset. Creates the file if it is missing and zero-fills any gap. A `Uint8Array` is copied.
+   */
   write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void;
   truncate(path: string, sizeBytes: number): void;
   /** Replaces the target if it exists. */
@@ -97,11 +113,15 @@ export interface Disk {
   remove(path: string): void;
   makeDirectory(path: string): void;
   /**
-   * Makes the file's bytes and size durable; then `onDisk(token, error)`. Syncs of one file complete in the order of submission, those of two
-   * files in any order: what must not be durable before something else waits for that.
+   * Makes the file's contents and size durable, then calls `onDisk(token, error)`. Syncs of one file complete
+   * in submission order. Syncs of different files complete in any order, so to order two files, wait for the
+   * first sync before writing the second file.
    */
   sync(path: string, token: Token): void;
-  /** Makes the names in the directory durable; then `onDisk(token, error)`. In order as those of a file. */
+  /**
+   * Makes the directory's entries durable, then calls `onDisk(token, error)`. Ordered in the same way as
+   * `sync`.
+   */
   syncDirectory(path: string, token: Token): void;
   /** Reads up to `lengthBytes`, fewer at the end of the file. Throws DiskError. */
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array;
@@ -111,12 +131,12 @@ export interface Disk {
   list(path: string): readonly string[];
 }
 
-/** The directory that holds a name; '' for what has none above it. */
+/** Returns the parent directory of a path, or '' for a top-level name. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
-/** One stream of random integers that belongs to one purpose. */
+/** A stream of random integers, dedicated to one purpose. */
 export interface Random {
   /** Uniform in [0, bound), bound a positive integer up to 2^32. */
   below(bound: number): number;
@@ -124,13 +144,15 @@ export interface Random {
 
 export type LogLevel = 'debug' | 'info' | 'warning' | 'error';
 
-/** Lines for people. Nothing may depend on them; callers test `enabled` before they build a costly line. */
+/**
+ * Human-readable logging. Behavior must not depend on it. Check `enabled` before building an expensive line.
+ */
 export interface Log {
   enabled(level: LogLevel): boolean;
   line(level: LogLevel, text: string): void;
 }
 
-/** What a member is given when it starts. */
+/** The ports passed to a member at startup. */
 export interface Ports<T extends Traffic> {
   readonly clock: Clock;
   readonly network: Network<T>;
@@ -139,41 +161,44 @@ export interface Ports<T extends Traffic> {
   readonly log: Log;
 }
 
-/** What completes: the counterpart of the ports, implemented by a member. */
+/** The callbacks through which the host delivers events and completions. A member implements them. */
 export interface PortHandler<T extends Traffic> {
   onTimer(token: Token): void;
   onMessage(message: T['message']): void;
-  /** A snapshot's message and all of its database have arrived. */
+  /** Called when a MsgSnap and its entire database file have been received. */
   onSnapshot(message: T['message'], database: Uint8Array): void;
-  /** A snapshot that was sent has arrived, or never will. */
+  /** Called when a snapshot transfer has succeeded or failed. */
   onSnapshotSent(to: NodeId, delivered: boolean): void;
   onDisk(token: Token, error: DiskErrorCode | null): void;
   /** `token` is the client's auth token, if it sent one. */
   onRequest(id: RequestId, request: T['request'], token?: ByteString): void;
-  /** A client opened a watch stream; it takes `window` answers before it says so with `onWatchTaken`. */
+  /**
+   * Called when a client opens a watch stream. At most `window` responses may be unacknowledged (see
+   * `onWatchTaken`).
+   */
   onWatchOpen(stream: StreamId, window: number, token?: ByteString): void;
   onWatchRequest(stream: StreamId, request: T['watchRequest']): void;
-  /** The client has taken `count` answers. */
+  /** Called when the client has consumed `count` more watch responses. */
   onWatchTaken(stream: StreamId, count: number): void;
-  /** The client is gone. */
+  /** Called when the client has closed the stream or disconnected. */
   onWatchClosed(stream: StreamId): void;
-  onPeerCall(id: RequestId, from: NodeId, call: T['peerCall']): void;
-  /** Null: the peer could not be reached, or did not answer in time. */
-  onPeerAnswer(token: Token, answer: T['peerAnswer'] | null): void;
+  onPeerCall(id: RequestId, from: NodeId, call: T['peerRequest']): void;
+  /** Completes a `callPeer`. The response is null if the peer was unreachable or timed out. */
+  onPeerResponse(token: Token, response: T['peerResponse'] | null): void;
 }
 
 /**
- * Called when the code passes a place that has a name. A simulation may end the process right there, by throwing; everything else
- * does nothing. Nothing may depend on it.
+ * Called when execution reaches a named failpoint. A simulation may crash the process there by throwing
+ * `FailpointCrash`. In production it does nothing, and the caller must not rely on any effect.
  */
 export type Failpoint<Site extends string> = (site: Site) => void;
 
-/** What a failpoint throws: the end of the process in the middle of what it does, which nobody may take for an error. */
+/** Thrown by a failpoint to simulate a process crash. Error handlers must rethrow it. */
 export class FailpointCrash extends Error {
   override readonly name = 'FailpointCrash';
 
   constructor(site: string) {
-    super(`ended at ${site}`);
+    super(`crashed at failpoint ${site}`);
   }
 }
 

@@ -1,9 +1,15 @@
-/** The build a run is a function of. A test holds it equal to package.json's version. */
+/**
+ * The detcd version. A seed reproduces a run only on the same version. A test checks that it matches
+ * package.json.
+ */
 export const version = '0.1.0';
 
-/** The etcd whose API and formats these are, as `endpoint status` and /version tell it. */
+/**
+ * The etcd version whose API and file formats detcd implements, as reported by `endpoint status` and
+ * /version.
+ */
 export const etcdVersion = '3.4.23';
-/** What a cluster of such members agrees on: the patch does not count. */
+/** The cluster version that members agree on: `etcdVersion` with patch level 0. */
 export const clusterVersion = '3.4.0';
-/** The version of a cluster before all members are known. */
+/** The cluster version until every member's version is known. */
 export const minClusterVersion = '3.0.0';

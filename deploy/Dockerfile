@@ -1,4 +1,4 @@
-# A worker of a fleet (docs/how-to/fleet.md). From the repository's root: docker build -f deploy/Dockerfile -t detcd-fleet .
+# A fleet worker (docs/how-to/fleet.md). Build it from the repository root: docker build -f deploy/Dockerfile -t detcd-fleet .
 FROM node:24-slim AS build
 WORKDIR /source
 COPY . .

@@ -1,4 +1,4 @@
-# Workers that scale, and the dashboard (docs/how-to/fleet.md). They need the secret detcd-fleet, and the image of deploy/Dockerfile in a registry of yours.
+# Autoscaled workers and the dashboard (docs/how-to/fleet.md). Requires the Secret detcd-fleet and the image from deploy/Dockerfile.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: detcd-worker }
@@ -16,7 +16,7 @@ spec:
           envFrom: [{ secretRef: { name: detcd-fleet } }]
           resources: { requests: { cpu: '2', memory: 2Gi }, limits: { memory: 3Gi } }
 ---
-# A worker with jobs uses all of its cores, and one without uses none: so their number follows the queue.
+# A busy worker uses all its cores and an idle one uses none, so scaling on CPU follows the queue.
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: { name: detcd-worker }

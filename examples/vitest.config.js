@@ -1,2 +1,2 @@
-// Without it vitest would take that of the repository above.
+// Without this file, vitest would use the configuration of the parent repository.
 export default { test: { maxWorkers: '100%' } };

@@ -1,23 +1,26 @@
 import type { CompleteScenario } from '../sim/run/scenario.ts';
-import { plantedBugs } from './bugs/registry.ts';
+import { injectedBugs } from './bugs/registry.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './etcd/index.ts';
 import { comparingLessons } from './models/failover.ts';
-import { systemStories } from './models/index.ts';
+import { modelScenarios } from './models/index.ts';
 
 export { catalogue };
 
-/** Those of etcd, and those of the systems that it is compared with. */
-export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...systemStories];
+/** The etcd scenarios, followed by those of the models that etcd is compared with. */
+export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...modelScenarios];
 
-/** What is found by its name alone: lessons' small stories, an empty cluster, the scripts of planted bugs. */
+/**
+ * Scenarios that can be found by name but are not listed: lessons, an empty cluster and the scripts of
+ * injected bugs.
+ */
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
   ...comparingLessons,
   ...recordedScenarios(allScenarios),
   emptyCluster,
-  ...plantedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
+  ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
 export function findScenario(name: string): CompleteScenario | undefined {

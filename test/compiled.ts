@@ -1,6 +1,7 @@
 /**
- * `npm test` has just compiled core, sim and scenarios, so its tests take them from dist/, by Node's own loader. Through vitest's they would be
- * transformed once more, and each use of an import would be a call of a getter. `npx vitest` compiles nothing, and takes the sources.
+ * `npm test` compiles the product first, so its tests import it from dist/ with Node's own loader. Vitest's
+ * loader would transform the code again and turn every use of an import into a getter call. Plain `npx
+ * vitest` compiles nothing and uses the sources.
  */
 import { relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';

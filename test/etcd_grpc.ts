@@ -1,4 +1,4 @@
-/** Unary gRPC calls to a real etcd, with messages that we encoded. */
+/** Unary gRPC calls to a real etcd, with messages from our own encoder. */
 import { type ClientHttp2Session, connect } from 'node:http2';
 
 export interface GrpcResult {
@@ -7,7 +7,7 @@ export interface GrpcResult {
   readonly body: Uint8Array;
 }
 
-/** Longer than etcd itself waits before it gives up. */
+/** Longer than etcd's own request timeout. */
 const callMsMax = 12_000;
 
 export class GrpcSession {
@@ -15,11 +15,11 @@ export class GrpcSession {
 
   constructor(url: string) {
     this.session = connect(url);
-    // Of a session; calls that it ends reject by themselves.
+    // A session error can be ignored here, because the calls that it ends are rejected.
     this.session.on('error', () => undefined);
   }
 
-  /** One call, such as `etcdserverpb.KV/Range`. Rejects if there is no answer. */
+  /** Makes one call, such as `etcdserverpb.KV/Range`. Rejects if no response arrives. */
   call(method: string, message: Uint8Array, token?: string): Promise<GrpcResult> {
     return new Promise((resolve, reject) => {
       const stream = this.session.request({
@@ -39,13 +39,13 @@ export class GrpcSession {
         text = typeof encoded === 'string' ? decodeURIComponent(encoded) : '';
       };
       stream.setTimeout(callMsMax, () =>
-        stream.destroy(new Error(`${method}: no answer in ${callMsMax} ms`)),
+        stream.destroy(new Error(`${method}: no response in ${callMsMax} ms`)),
       );
       stream.on('response', readStatus);
       stream.on('trailers', readStatus);
       stream.on('data', (chunk: Buffer) => chunks.push(chunk));
       stream.on('error', reject);
-      // A body is one frame: a flag byte, four bytes of length, the message.
+      // The body is one gRPC frame: a flag byte, a four-byte length, and the message.
       stream.on('end', () => resolve({ status, message: text, body: Buffer.concat(chunks).subarray(5) }));
       const prefix = Buffer.alloc(5);
       prefix.writeUInt32BE(message.length, 1);

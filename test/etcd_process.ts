@@ -1,4 +1,6 @@
-/** A real etcd 3.4 on loopback and its tool: the judge of directories, answers and hashes. */
+/**
+ * Runs a real etcd 3.4 on loopback, with etcdctl, as the oracle for data directories, responses and hashes.
+ */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -17,9 +19,9 @@ import { freePort } from './free_port.ts';
 const startMsMax = 15_000;
 const callMsMax = 12_000;
 const stopMsMax = 5000;
-/** Another process may take a port between our choice of it and etcd's listening. */
+/** Starts are retried, because another process may take a chosen port before etcd listens on it. */
 const startsMax = 3;
-/** Two preallocated segments of the log and a database for each of a few that run at once. */
+/** Space for a few concurrent etcd processes, each with two preallocated WAL segments and a database. */
 const memoryBytesMin = 2 ** 30;
 const remedy = 'apt-get install etcd-server etcd-client';
 
@@ -31,22 +33,22 @@ function isVersion34(program: string, word: string): boolean {
 
 const isInstalled = isVersion34('etcd', '--version') && isVersion34('etcdctl', 'version');
 
-/** Whether tests that need it are to run. */
+/** Whether the tests that need etcd should run. */
 export const hasEtcd = hasOracle('etcd 3.4', isInstalled, remedy);
 
 export interface EtcdOptions {
-  /** A data directory to start on; the process does not remove it. Absent: a new one that goes with `end`. */
+  /** An existing data directory, which is never removed. Default: a new one that `end` removes. */
   readonly directory?: string;
   /** A database file that the new data directory is restored from. */
   readonly snapshot?: Uint8Array;
   readonly args?: readonly string[];
 }
 
-/** What the JSON gateway answers: int64 as text, bytes as base64. */
-export type GatewayAnswer = Readonly<Record<string, unknown>>;
+/** A response of the JSON gateway. It encodes int64 as strings and bytes as base64. */
+export type GatewayResponse = Readonly<Record<string, unknown>>;
 
 export type GatewayReply =
-  | { readonly kind: 'ok'; readonly body: GatewayAnswer }
+  | { readonly kind: 'ok'; readonly body: GatewayResponse }
   | { readonly kind: 'error'; readonly code: number; readonly message: string };
 
 /** Runs etcdctl; throws if it fails. */
@@ -58,7 +60,7 @@ export function etcdctl(...args: readonly string[]): string {
   }).toString();
 }
 
-/** A new directory, in memory if there is room: etcd syncs every write. */
+/** Creates a temporary directory, in memory if there is room, because etcd syncs every write. */
 export function scratchDirectory(): string {
   const memory = '/dev/shm';
   const { bavail, bsize } = existsSync(memory) ? statfsSync(memory) : { bavail: 0, bsize: 0 };
@@ -68,7 +70,7 @@ export function scratchDirectory(): string {
 export class EtcdProcess {
   readonly directory: string;
   readonly url: string;
-  /** Sent with every call of the gateway, if there is one. */
+  /** The auth token to send with every gateway call. */
   token: string | null = null;
   private readonly owned: string | null;
   private readonly child: ChildProcess;
@@ -99,7 +101,7 @@ export class EtcdProcess {
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     this.child = spawn('etcd', [...args, ...(options.args ?? [])], {
       stdio: ['ignore', 'ignore', 'pipe'],
-      // Expiries in a v2 snapshot are written in the machine's zone.
+      // etcd writes the expiry times in a v2 snapshot in the local time zone.
       env: { ...process.env, TZ: 'UTC' },
     });
     const keep = (text: string): void => void (this.log = (this.log + text).slice(-4000));
@@ -108,7 +110,7 @@ export class EtcdProcess {
     this.guard = guardOf(this.child, this.owned ?? '');
   }
 
-  /** Starts one and waits until it is healthy; rejects with its log if it does not become so, and leaves nothing behind. */
+  /** Starts etcd and waits until it is healthy. Otherwise cleans up and rejects with etcd's log. */
   static async start(options: EtcdOptions = {}): Promise<EtcdProcess> {
     if (!isInstalled) throw new Error(`etcd 3.4 not found; ${remedy}`);
     for (let attempt = 1; ; attempt++) {
@@ -141,8 +143,8 @@ export class EtcdProcess {
     return false;
   }
 
-  /** One request as it is, such as POST `/v3/kv/put`. */
-  async ask(
+  /** Sends one raw HTTP request, such as POST `/v3/kv/put`. */
+  async request(
     method: string,
     path: string,
     body: string | null = null,
@@ -153,28 +155,28 @@ export class EtcdProcess {
     return { status: response.status, body: await response.text() };
   }
 
-  /** One call of the JSON gateway, such as `kv/put`, and what came of it. */
+  /** Calls the JSON gateway, such as `kv/put`, and returns the response or the error. */
   async reply(method: string, body: unknown): Promise<GatewayReply> {
     const headers = this.token === null ? {} : { authorization: this.token };
-    const answer = await this.ask('POST', `/v3/${method}`, JSON.stringify(body), headers);
-    const parsed = JSON.parse(answer.body) as GatewayAnswer;
-    if (answer.status === 200) return { kind: 'ok', body: parsed };
+    const response = await this.request('POST', `/v3/${method}`, JSON.stringify(body), headers);
+    const parsed = JSON.parse(response.body) as GatewayResponse;
+    if (response.status === 200) return { kind: 'ok', body: parsed };
     return { kind: 'error', code: Number(parsed['code']), message: String(parsed['message']) };
   }
 
-  /** The same where no error is expected: rejects with it. */
-  async call(method: string, body: unknown): Promise<GatewayAnswer> {
+  /** Like `reply`, but rejects on an error. */
+  async call(method: string, body: unknown): Promise<GatewayResponse> {
     const reply = await this.reply(method, body);
     if (reply.kind === 'error') throw new Error(`${method}: ${reply.code} ${reply.message}`);
     return reply.body;
   }
 
-  /** Runs etcdctl against it; throws if that fails. */
+  /** Runs etcdctl against this etcd. Throws if it fails. */
   ctl(...args: readonly string[]): string {
     return etcdctl(`--endpoints=${this.url}`, ...args);
   }
 
-  /** Ends it and waits for that, so that its files are complete: as after a clean stop, or a kill. Again: does nothing. */
+  /** Sends the signal and waits for etcd to exit, so that its files no longer change. Idempotent. */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     if (this.isRunning) {
       const exited = new Promise((resolve) => this.child.once('exit', resolve));
@@ -186,30 +188,30 @@ export class EtcdProcess {
     this.guard.kill('SIGKILL');
   }
 
-  /** A file of its data directory; it must have stopped. */
+  /** Reads a file of the data directory. Call `stop` first. */
   file(path: string): Uint8Array {
     return new Uint8Array(readFileSync(join(this.directory, path)));
   }
 
-  /** The names of a directory's files of this kind, such as `.snap`, in order. */
+  /** Lists the files in `path` with this extension, such as `.snap`, sorted by name. */
   files(path: string, ending: string): readonly string[] {
     const names = readdirSync(join(this.directory, path)).filter((name) => name.endsWith(ending));
     return names.toSorted((a, b) => (a < b ? -1 : 1));
   }
 
-  /** The database file; it must have stopped. */
+  /** Reads the database file. Call `stop` first. */
   database(): Uint8Array {
     return this.file('member/snap/db');
   }
 
-  /** The only segment of the log; it must have stopped. */
+  /** Reads the WAL, which must have exactly one segment. Call `stop` first. */
   segment(): Uint8Array {
     const names = this.files('member/wal', '.wal');
     if (names.length !== 1) throw new Error(`expected one segment, found ${names.length}`);
     return this.file(`member/wal/${names[0]}`);
   }
 
-  /** Stops it, if it has not, and removes its directory, unless it was given it. */
+  /** Stops etcd and removes its data directory, unless the caller provided the directory. */
   async end(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     await this.stop(signal);
     this.remove();
@@ -220,7 +222,7 @@ export class EtcdProcess {
   }
 }
 
-/** Starts one for `work`, and ends and removes it, whatever comes of that. */
+/** Runs `work` with a fresh etcd, and cleans up even if `work` fails. */
 export async function withEtcd<Result>(
   options: EtcdOptions,
   work: (etcd: EtcdProcess) => Promise<Result>,
@@ -233,7 +235,10 @@ export async function withEtcd<Result>(
   }
 }
 
-/** A shell that waits for the end of its input, which comes when this process ends, however it does, and then clears up. */
+/**
+ * Starts a shell that kills the child and removes `directory` when its stdin closes. That happens whenever
+ * this process exits, even by a crash.
+ */
 export function guardOf({ pid }: ChildProcess, directory: string): ChildProcess {
   const script = 'read -r _; kill -9 "$0"; [ -z "$1" ] || rm -rf "$1"';
   const stdio = ['pipe', 'ignore', 'ignore'] as const;

@@ -1,19 +1,19 @@
-/** Optional judges: real programs and data that a machine may lack. */
+/** Oracles are optional: real programs and data that a machine may not have. The gate requires them. */
 export const oraclesRequired = process.env['DETCD_REQUIRE_ORACLES'] === '1';
 
-/** What was said to be missing, a line each: by this process or the one that started it. */
-const told = 'DETCD_ORACLES_SKIPPED';
+/** The environment variable that lists the oracles already reported missing, also by a parent process. */
+const reportedVariable = 'DETCD_ORACLES_SKIPPED';
 
 /**
- * Whether tests that need `what` are to run. Where it is missing they are skipped with one line that says so; with
- * DETCD_REQUIRE_ORACLES=1 they run and fail instead.
+ * Returns whether the tests that need `what` should run. If it is missing, prints one line and returns false.
+ * With DETCD_REQUIRE_ORACLES=1 the tests run and fail instead.
  */
 export function hasOracle(what: string, present: boolean, remedy: string): boolean {
   if (present || oraclesRequired) return true;
-  const before = process.env[told]?.split('\n') ?? [];
+  const before = process.env[reportedVariable]?.split('\n') ?? [];
   if (!before.includes(what)) {
     process.stderr.write(`SKIPPED: ${what} not found; ${remedy}\n`);
-    process.env[told] = [...before, what].join('\n');
+    process.env[reportedVariable] = [...before, what].join('\n');
   }
   return false;
 }

@@ -1,4 +1,4 @@
-// `npm run bench [-- ROOMS] [-- --out FILE]`: the benchmark, bundled as the command line is.
+// `npm run bench [-- SUITES] [-- --out FILE]`: runs the benchmark, bundled in the same way as the CLI.
 import { build, bundle, compile, install, requireNode, root, run } from './setup.mjs';
 
 requireNode();

@@ -1,4 +1,4 @@
-// `npm run build`: compile and bundle whatever is stale of the product; the tests are compiled by `npm test`.
+// `npm run build`: compiles and bundles the parts of the product that changed. It does not compile the tests.
 import { bundle, compile, install, product, requireNode } from './setup.mjs';
 
 requireNode();

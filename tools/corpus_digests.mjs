@@ -1,5 +1,5 @@
-// Prints the digests of the corpus as JSON: three seeds of every scenario of the catalogue, small and short, from what was compiled. It uses
-// no module of Node.js, so that any engine with its `process` can run it.
+// Prints the corpus's digests as JSON: three short runs of every built-in scenario, from the compiled code.
+// It imports no Node module, so any engine that has a `process` global can run it.
 import { allScenarios } from '../dist/scenarios/catalogue.js';
 import { runScenario } from '../dist/sim/run/run.js';
 

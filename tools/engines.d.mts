@@ -5,7 +5,7 @@ export interface Engine {
   readonly binary: string;
 }
 
-/** Digests by scenario, of three seeds. */
+/** The digests of three seeds, by scenario name. */
 export type Digests = Readonly<Record<string, readonly string[]>>;
 
 export const engines: readonly Engine[];

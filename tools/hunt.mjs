@@ -1,4 +1,5 @@
-// `npm run hunt [-- IDS] [-- --seeds N]`: hunts the planted bugs and writes what was found where the list and docs/reference/known-bugs.md come from.
+// `npm run hunt [-- IDS] [-- --seeds N]`: searches for the injectable bugs with random seeds, and records the
+// results for `detcd bugs` and docs/reference/known-bugs.md.
 import { bin, bundle, compile, install, product, requireNode, root, run, shell } from './setup.mjs';
 
 requireNode();
@@ -8,7 +9,7 @@ bundle();
 const record = `${root}/scenarios/bugs/hunted.ts`;
 const given = process.argv.slice(2);
 const seeds = given.includes('--seeds') ? [] : ['--seeds', '2000'];
-// A bug that chance does not find is a finding, too.
+// Exit code 1 is accepted: a bug that the search misses is recorded too.
 run(process.execPath, [`${root}/bin/detcd.mjs`, 'bugs', 'hunt', ...given, ...seeds, '--record', record], {
   okCodes: [0, 1],
 });

@@ -1,6 +1,6 @@
-// The command line, its threads and what users' scenarios import, in a few files instead of a thousand: they load in a third of the
-// time, and run faster, because V8 takes what is constant in a file for a constant, and what is imported not.
-// With `--mode bench`: the benchmark in the same form.
+// Bundles the CLI, its worker threads and the library into a few files. They load in a third of the time, and
+// run faster because V8 optimizes constants within a module but not imported ones. `--mode bench` bundles the
+// benchmark in the same way.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vite';
@@ -23,7 +23,7 @@ const program = {
   library: at('sim/api/library.ts'),
 };
 
-/** What `detcd list` shows, worked out from the compiled stories: the list alone loads in a tenth of their time. */
+/** Inlines the data of `detcd list`, which loads in a tenth of the time that the scenarios take. */
 const listedScenarios = {
   name: 'listed-scenarios',
   async load(id) {
@@ -34,8 +34,8 @@ const listedScenarios = {
 };
 
 /**
- * `ctl` speaks gRPC, and simulated members have all faces of real ones, so everybody needs these. Installed, they and what they bring take 13 MB; what runs of them
- * takes one.
+ * Dependencies that are bundled instead of installed. Every user needs them, for `ctl` and for the endpoints
+ * of simulated members. Installed they take 13 MB, and bundled about 1 MB.
  */
 const bundled = [
   '@grpc/grpc-js',
@@ -56,7 +56,10 @@ const bundled = [
   'long',
 ];
 
-/** They require Node's modules. The part that lets them is shared with what browsers load (`detcd/checkers`), so it must not import one. */
+/**
+ * The bundled CommonJS packages `require` Node's modules through rolldown's runtime chunk. Browsers load that
+ * chunk too (`detcd/checkers`), so it must not import `node:module` statically.
+ */
 const requireOnlyInNode = {
   name: 'require-only-in-node',
   renderChunk: (code, { name }) =>
@@ -94,14 +97,14 @@ export default defineConfig(({ mode }) => ({
     minify: false,
     sourcemap: true,
     rolldownOptions: {
-      // With `minify: false` below: what users run does what the sources do. A bundler drops a call whose value nobody takes, though it may be there
-      // for what it throws. All of what this keeps is half a kilobyte.
+      // Tree shaking can drop a call whose result is unused, even if the call is there to throw. Turning it
+      // off costs half a kilobyte, and guarantees that the bundle behaves like the sources.
       treeshake: false,
       input: mode === 'bench' ? { main: at('test/bench/main.ts') } : program,
       output: {
         entryFileNames: '[name].js',
         chunkFileNames: 'parts/[name].js',
-        // Names in a stack trace are those of the sources.
+        // Keeps the source names in stack traces.
         minifyInternalExports: false,
         minify: false,
         // The maps embed the sources. Their paths stay under dist/program, which is how detcd distinguishes
@@ -109,12 +112,12 @@ export default defineConfig(({ mode }) => ({
         sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
         codeSplitting: {
           groups: [
-            // All that `detcd --help` and `detcd list` need of them.
+            // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
             { name: 'version', test: /\/core\/version/, priority: 2 },
             { name: 'moment_text', test: /\/sim\/base\/moment_text/, priority: 2 },
             { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
             { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
-            // What only a few commands need is loaded with them.
+            // `minShareCount` keeps code that only a few commands need out of the shared chunk.
             {
               name: 'simulator',
               test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/node\/|services\/(?:redis|etcd\/gateway)\/))/,

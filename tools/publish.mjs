@@ -1,5 +1,6 @@
-// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with provenance. It runs in the release workflow, whose variables say
-// which repository and tag this is: the registry takes a provenance only if the package names that very repository.
+// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with provenance. The release workflow's
+// environment gives the repository and the tag. The registry accepts a provenance statement only if
+// package.json names that repository.
 import { execSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,10 +11,10 @@ const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository, GITHUB_REF_NAM
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 if (server === undefined || repository === undefined)
   fail('A release is published by .github/workflows/release.yml: push its tag (CONTRIBUTING.md).');
-if (tag !== `v${version}`) fail(`expected the tag v${version}, as package.json says, found ${tag}`);
+if (tag !== `v${version}`) fail(`expected the tag v${version} from package.json, found ${tag}`);
 
 await import('./build.mjs');
-// A copy is published, so that the clone stays as it was tagged.
+// Publishes a copy, so that editing package.json does not change the tagged clone.
 const folder = mkdtempSync(join(tmpdir(), 'detcd-publish-'));
 process.once('exit', () => rmSync(folder, { recursive: true }));
 run('npm', ['pack', '--loglevel=error', '--pack-destination', folder], { shell });

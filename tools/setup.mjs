@@ -1,9 +1,10 @@
-// What `npm start`, `npm test` and the other commands share: install what is missing, build what is stale.
+// The setup that `npm start`, `npm test` and the other scripts share: installs missing dependencies and
+// rebuilds stale output.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { listStories } from './stories.mjs';
+import { updateScenarioIndex } from './scenario_index.mjs';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const nodeVersionMin = [20, 19];
@@ -19,7 +20,7 @@ export function fail(message) {
   process.exit(2);
 }
 
-/** Runs a command with its output on the terminal; ends this process with its exit code unless that is one of `okCodes`. */
+/** Runs a command with inherited output. Exits with the command's code unless it is one of `okCodes`. */
 export function run(command, args, { okCodes = [0], ...options } = {}) {
   const result = spawnSync(command, args, { cwd: root, stdio: 'inherit', ...options });
   if (result.error) fail(`could not run ${command}: ${result.error.message}`);
@@ -45,16 +46,16 @@ export const bin = (name) =>
   join(root, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 export const shell = process.platform === 'win32';
 
-/** What is built for users: these projects and all that they refer to, which is everything but the tests. */
+/** The TypeScript projects to build for users. With their references, they cover everything but the tests. */
 export const product = ['cli', 'viz/worker'];
 
-/** Compiles the TypeScript to dist/, all of it or the given projects; incremental, so nothing to do costs well under a second. */
+/** Compiles the given projects, or all of them, to dist/. The build is incremental. */
 export function compile(projects = []) {
-  listStories();
+  updateScenarioIndex();
   run(bin('tsc'), ['-b', ...projects], { shell });
 }
 
-/** Bundles the command line to dist/program, and the page to dist/viz, each if something that it is made of has changed. */
+/** Bundles the CLI to dist/program and the viewer to dist/viz, each only if its sources have changed. */
 export function bundle() {
   const shared = ['core', 'sim', 'scenarios', 'package-lock.json'];
   bundleTo('program', 'tools/program.vite.config.mjs', ['cli', ...shared]);

@@ -1,9 +1,10 @@
 /**
- * How the page is built. Beside index.html the build writes standalone.html: the same page with its script and style inside and a place for a trace.
+ * Builds the viewer. Besides index.html, it writes standalone.html, which has its script and styles inlined
+ * and a placeholder for a trace.
  *
- * The contract with whoever fills it in (`detcd run` does): the file holds the text below exactly once. Replace it by the
- * base64 of a trace file, gzipped or not, and the page opens with that run, from file:// and without a request. In a
- * replacement text for String.replace, base64 needs no escaping: it has no '$' and no '<'.
+ * standalone.html contains `tracePlaceholder` exactly once. `detcd run` replaces it with the base64 of a
+ * trace file, gzipped or not. The result opens from file:// without network requests. Base64 has no '$' or
+ * '<', so it needs no escaping in String.replace or HTML.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -16,7 +17,7 @@ type Texts = Record<string, string>;
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
 
-/** `root`: the folder of the page's sources. */
+/** `root` is the viewer's source directory. */
 function standalonePage(root: string): Plugin {
   return {
     name: 'detcd-standalone-page',
@@ -28,7 +29,7 @@ function standalonePage(root: string): Plugin {
   };
 }
 
-/** The page built once more, in one piece: what the page loads on demand is inside, the worker that reads traces as well. */
+/** Builds the viewer again as a single file, with all lazy modules and the load worker inlined. */
 async function wholePage(root: string): Promise<string> {
   const built = await build({
     root,
@@ -68,7 +69,10 @@ function workerInside(): Plugin {
   };
 }
 
-/** `languages/zh.json?messages` is that catalogue with its ICU messages compiled to functions: the page has no parser for them. */
+/**
+ * Resolves `languages/zh.json?messages` to the catalogue with its ICU messages precompiled, so the viewer
+ * needs no ICU parser.
+ */
 function catalogues(): Plugin {
   const mark = '\0messages:';
   return {
@@ -112,8 +116,8 @@ function catalogueModule(language: string): string {
 function inlineScript(html: string, fileName: string, code: string): string {
   const tag = new RegExp(`\\s*<script[^>]*src="\\./${escaped(fileName)}"[^>]*></script>`);
   if (!tag.test(html)) throw new Error(`standalone page: no script tag for ${fileName} in ${page}`);
-  // Inside a script element only these two texts mean anything to HTML; in JavaScript they occur in strings and
-  // regular expressions alone, where a backslash changes nothing.
+  // Only these two sequences are special to HTML inside a script element. In JavaScript they occur only in
+  // strings and regular expressions, where the backslash changes nothing.
   const safe = code.replaceAll(/<\/(script)/gi, '<\\/$1').replaceAll('<!--', '<\\!--');
   return html.replace(tag, '').replace('</body>', () => `<script type="module">${safe}</script>\n  </body>`);
 }
@@ -133,7 +137,7 @@ function check(html: string): void {
   if (places !== 1)
     throw new Error(`standalone page: expected its placeholder once, found it ${places} times`);
   if (/<(script|link)[^>]+(src|href)="\.\//.test(html))
-    throw new Error('standalone page: it still asks for a file');
+    throw new Error('standalone page: it still references an external file');
 }
 
 const sources = fileURLToPath(new URL('.', import.meta.url));
@@ -150,10 +154,10 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     sourcemap: true,
     license: { fileName: 'LICENSES.md' },
-    // The standalone page is a build within the build, which takes as long.
+    // Disable the slow plugin warning: the standalone plugin runs a whole nested build.
     rolldownOptions: {
       checks: { pluginTimings: false },
-      // All that is needed first is one file, whoever else needs it later: each file is a request, and gzipped by itself.
+      // Put all code needed at startup in one chunk, to save requests and compress better.
       output: {
         codeSplitting: {
           groups: [{ name: 'first', tags: ['$initial'] }],

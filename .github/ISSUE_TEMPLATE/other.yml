@@ -10,4 +10,4 @@ body:
   - type: input
     id: line
     attributes:
-      label: The command or the seed's line, if there is one
+      label: The reproduce command, if there is one

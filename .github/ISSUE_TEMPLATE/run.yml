@@ -1,11 +1,11 @@
 name: A run is wrong
-description: A false alarm, a missed violation, a seed that does not repeat, or a mistake in the core
+description: A false positive, a missed violation, a seed that does not replay, or a bug in the etcd implementation
 body:
   - type: input
     id: line
     attributes:
-      label: The line that does it again
-      description: Every run prints it after "again".
+      label: The reproduce command
+      description: Every run prints it after "reproduce".
       placeholder: npx detcd run power-failure --seed 7
     validations:
       required: true
@@ -19,7 +19,7 @@ body:
   - type: textarea
     id: what
     attributes:
-      label: What it said, and what you expected
-      description: Attach your own scenario, program or history if the line names one. `detcd shrink` makes a run small first.
+      label: What it printed, and what you expected
+      description: Attach your own scenario, program or history if the command names one. Run `detcd shrink` first if you can.
     validations:
       required: true

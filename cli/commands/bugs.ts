@@ -1,27 +1,29 @@
 /**
- * `detcd bugs`: the planted bugs as a list, one of them by its script, and the hunt for them by chance.
+ * `detcd bugs`: lists the injectable bugs, reproduces one with its script, or searches for them with random
+ * seeds.
  */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { pathToFileURL } from 'node:url';
 import { printError } from '../../core/serve/host/printing.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { amended, type Finding, type Hunted, huntRuns, isCaught } from '../../scenarios/bugs/hunt.ts';
+import { mergeHuntResults, type HuntResult, type HuntReport, huntRuns, isCaught } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
-import type { BugScript, PlantedBug } from '../../scenarios/bugs/planted_bug.ts';
-import { missingBugs, plantedBugs } from '../../scenarios/bugs/registry.ts';
-import { type Exhibit, findingText, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
+import type { BugScript, InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
+import { missingBugs, injectedBugs } from '../../scenarios/bugs/registry.ts';
+import { type GalleryEntry, describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, outputOptions, parseDurationMs, saveRun } from '../shared/flags.ts';
 import { grouped, plural, seconds, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
+import { formatVerdict } from '../../sim/api/verdict.ts';
+import { countFaults, formatFooter } from '../shared/run_report.ts';
 import { exitCodes, failureReason } from '../../sim/api/errors.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { reproducingLine } from '../../sim/api/command_lines.ts';
+import { reproduceCommand } from '../../sim/api/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from './run.ts';
-import { type RunAnswer, type Runner, ThreadRunner } from '../../sim/api/swarm_runs.ts';
+import { type RunOutcome, type Runner, ThreadRunner } from '../../sim/api/swarm_runs.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 interface HuntFlags extends JsonFlags {
@@ -35,36 +37,34 @@ interface HuntFlags extends JsonFlags {
 export function defineBugs(command: CliCommand): void {
   command
     .explain(
-      `Bugs that etcd, raft and bbolt really had, each behind a switch, each with a script that shows it.
-      Without a word after it: the list, with what chance needed to find each. ID is a bug's name or its
-      code, such as watch-back-in-time or W2.`,
+      "Bugs that etcd, raft and bbolt really had. Each can be injected, and has a script that reproduces it. Without a subcommand, lists the bugs and how many random runs it took to find each. ID is a bug's name or code, such as watch-back-in-time or W2.",
     )
     .json()
     .withSubcommands()
     .allowExcessArguments()
-    .exitCodes('0 listed, or every bug was found; 1 one was not; 2 a mistake on the command line')
+    .exitCodes('0 every requested bug was found, 1 a bug was missed, 2 usage error')
     .runs((flags: JsonFlags) => listBugs(command.args, flags));
   command
     .command('run <ID>')
-    .description("run a bug's script, explain the violation, and write the trace and the timeline")
+    .description("run a bug's script, explain the violation, and write the trace and the report")
     .allowExcessArguments(false)
-    .option('--seed <N>', "another seed than the script's", integer(0))
+    .option('--seed <N>', "use this seed instead of the script's", integer(0))
     .addOptions([...outputOptions('bug-ID'), historyOption()])
-    .option('--open', 'open the timeline in the browser')
+    .option('--open', 'open the report in the browser')
     .runs(runBug);
   command
     .command('hunt [ID...]')
     .description('run catalogue scenarios with a bug injected until its checker finds it (default: all bugs)')
     .option('--seeds <N>', 'runs for each bug', integer(1, 1_000_000), 200)
-    .option('--jobs <J>', 'bugs at once, each in a thread', integer(1, 256), availableParallelism())
+    .option('--jobs <J>', 'bugs to search for in parallel, one per thread', integer(1, 256), availableParallelism())
     .option('--run-limit <T>', 'end a run that takes more wall time than this (default: 2m)', parseDurationMs)
-    .option('--record <FILE>', 'write the findings as the module behind the list and docs/reference/known-bugs.md')
+    .option('--record <FILE>', 'write the results as the module that the list and the docs are generated from')
     .runs(huntBugs);
 }
 
-/** `detcd bugs`: all of them, and what the last hunt needed to find each. */
+/** Prints every bug with the number of runs that the last recorded search needed to find it. */
 function listBugs([extra]: readonly string[], flags: JsonFlags): number {
-  if (extra !== undefined) throw new UsageError(`detcd bugs: expected run, hunt or nothing, got "${extra}".`);
+  if (extra !== undefined) throw new UsageError(`detcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
   const exhibits = gallery();
   if (flags.json === true) {
     printJson({ bugs: exhibits.map(asJson), missing: missingBugs });
@@ -83,16 +83,16 @@ function listBugs([extra]: readonly string[], flags: JsonFlags): number {
     );
   }
   for (const { code, title, why } of missingBugs)
-    print(wrapped(`${code}  not planted: ${title}: ${why}`, ''));
+    print(wrapped(`${code}  not injectable: ${title}: ${why}`, ''));
   print('');
   print(wrapped(galleryTotals(exhibits).message, ''));
   print(
-    '`detcd bugs run ID` shows one; runs and time: what chance needed without its script (docs/reference/known-bugs.md).',
+    '`detcd bugs run ID` reproduces one. "runs" and "time" are what a random search needed, without the script.',
   );
   return exitCodes.passed;
 }
 
-function asJson({ bug, finding }: Exhibit): object {
+function asJson({ bug, finding }: GalleryEntry): object {
   const { script } = bug;
   return {
     ...bug,
@@ -104,12 +104,12 @@ function asJson({ bug, finding }: Exhibit): object {
   };
 }
 
-/** Does a bug's script. Found is what is wanted: exit code 0. */
+/** Runs a bug's script. Finding the bug is the goal here, so that exits with 0. */
 function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }): number {
   const [bug, ...more] = bugsNamed(name);
   if (bug === undefined || more.length > 0) {
     const ids = [bug, ...more].flatMap((each) => (each === undefined ? [] : [each.id]));
-    throw new UsageError(`detcd bugs run: ${name} stands for several bugs: name one of ${ids.join(', ')}.`);
+    throw new UsageError(`detcd bugs run: ${name} matches several bugs. Name one of ${ids.join(', ')}.`);
   }
   const script = scriptOf(bug);
   const seed = String(flags.seed ?? script.seed);
@@ -121,7 +121,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   const caught = file.info.verdict.checks.some(
     (check) => check.id === bug.check && check.status === 'violated',
   );
-  const again = reproducingLine(file.info);
+  const reproduce = reproduceCommand(file.info);
   if (json) {
     const { script: shown, ...described } = bug;
     printJson({
@@ -130,18 +130,21 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
       caught,
       ...file.info,
       files: written,
-      reproduce: again,
+      reproduce,
     });
   } else {
-    print(bugStory(bug, script, file.info, styleFor(process.stdout)));
+    const style = styleFor(process.stdout);
+    print(formatBugRun(bug, script, file.info, style));
     print('');
-    if (written !== null) print(`  trace       ${written.trace}`);
-    const timeline = written?.timeline ?? null;
-    if (timeline !== null) print(`  timeline    ${pathToFileURL(timeline).href}`);
-    print(`  again       ${again}`);
+    print(
+      caught
+        ? formatVerdict('passed', `${bug.check} caught the injected bug`, style)
+        : formatVerdict('failed', `${bug.check} missed the injected bug`, style),
+    );
+    for (const line of formatFooter(reproduce, written)) print(line);
   }
   if (flags.open === true) openTimeline(written?.timeline ?? null);
-  return caught ? exitCodes.passed : exitCodes.violation;
+  return caught ? exitCodes.passed : exitCodes.failed;
 }
 
 const openers: Readonly<Partial<Record<NodeJS.Platform, readonly string[]>>> = {
@@ -150,35 +153,35 @@ const openers: Readonly<Partial<Record<NodeJS.Platform, readonly string[]>>> = {
 };
 
 function openTimeline(timeline: string | null): void {
-  if (timeline === null) throw new UsageError('--open: there is no timeline to open.');
+  if (timeline === null) throw new UsageError('--open: no report was written. Remove --no-out.');
   const [program = 'xdg-open', ...args] = openers[process.platform] ?? ['xdg-open'];
   const child = spawn(program, [...args, timeline], { stdio: 'ignore', detached: true });
-  child.on('error', () => printError(`--open: there is no ${program} here: open ${timeline} yourself\n`));
+  child.on('error', () => printError(`--open: ${program} was not found. Open ${timeline} in a browser.\n`));
   child.unref();
 }
 
-/** The story of a run with a planted bug: what was promised, what was done, what happened. */
-function bugStory(bug: PlantedBug, script: BugScript, info: RunInfo, style: Style): string {
+/** Formats a run with an injected bug: the guarantee, the bug, the script's steps and the violation. */
+function formatBugRun(bug: InjectedBug, script: BugScript, info: RunInfo, style: Style): string {
   const code = bug.code === null ? '' : `${bug.code}  `;
   const seen = info.verdict.violations.find(({ id }) => id === bug.check);
   const part = (title: string, lines: readonly string[]): string[] => ['', style(title, 'bold'), ...lines];
-  const text = (sentence: string): string => wrapped(sentence, '  ');
+  const text = (line: string): string => wrapped(line, '  ');
   return [
     style(`${code}${bug.id}  ${bug.title}`, 'bold'),
     style(wrapped(`${bug.source}; versions: ${bug.versions}`, ''), 'dim'),
-    ...part('promised', [text(bug.guarantee)]),
-    ...part('the mistake', [text(bug.cause)]),
+    ...part('guarantee', [text(bug.guarantee)]),
+    ...part('bug', [text(bug.cause)]),
     ...part(
-      `what was done (${plural(info.faultSchedule.length, 'intervention')}, seed ${info.seed})`,
-      script.schedule.map((sentence, index) => wrapped(`${index + 1}. ${sentence}`, '  ')),
+      `steps (${plural(countFaults(info), 'fault')}, seed ${info.seed})`,
+      script.schedule.map((line, index) => wrapped(`${index + 1}. ${line}`, '  ')),
     ),
-    ...part('what happened', seen === undefined ? [notSeen(bug, info)] : happened(seen, bug, style)),
+    ...part('violation', seen === undefined ? [formatMiss(bug, info)] : formatViolation(seen, bug, style)),
     ...part('without that check', [text(bug.missed)]),
     ...part('lesson', [text(bug.lesson)]),
   ].join('\n');
 }
 
-function happened({ message, details, atNs }: Violation, bug: PlantedBug, style: Style): string[] {
+function formatViolation({ message, details, atNs }: Violation, bug: InjectedBug, style: Style): string[] {
   const where = atNs > 0 ? `, at ${seconds(atNs)}` : '';
   return [
     style(wrapped(message, '  '), 'red'),
@@ -187,71 +190,75 @@ function happened({ message, details, atNs }: Violation, bug: PlantedBug, style:
   ];
 }
 
-function notSeen(bug: PlantedBug, { verdict }: RunInfo): string {
+function formatMiss(bug: InjectedBug, { verdict }: RunInfo): string {
   const other = verdict.violations[0];
-  const instead = other === undefined ? 'every guarantee held' : `${other.id}: ${other.message}`;
+  const instead = other === undefined ? 'no other check failed either.' : `${other.id}: ${other.message}`;
   return wrapped(`The check "${bug.check}" found nothing with this seed; ${instead}`, '  ');
 }
 
-/** Bugs by name or code: a code may stand for several. Throws UsageError if there is none. */
-function bugsNamed(name: string): readonly PlantedBug[] {
-  const found = plantedBugs.filter(({ id, code }) => id === name || code === name);
+/** Returns the bugs with this name or code. Several can share a code. Throws UsageError if there is none. */
+function bugsNamed(name: string): readonly InjectedBug[] {
+  const found = injectedBugs.filter(({ id, code }) => id === name || code === name);
   if (found.length > 0) return found;
   const missing = missingBugs.find(({ code }) => code === name);
-  if (missing !== undefined) throw new UsageError(`${name} is not planted: ${missing.why}`);
-  const ids = plantedBugs.map(({ id }) => id);
+  if (missing !== undefined) throw new UsageError(`${name} cannot be injected: ${missing.why}`);
+  const ids = injectedBugs.map(({ id }) => id);
   throw new UsageError(
-    `there is no planted bug "${name}". ${hintFor(name, ids, '`detcd bugs` shows all of them.')}`,
+    `there is no injectable bug "${name}". ${hintFor(name, ids, '`detcd bugs` lists them.')}`,
   );
 }
 
 /** Throws UsageError if the bug has no script. */
-function scriptOf(bug: PlantedBug): BugScript {
+function scriptOf(bug: InjectedBug): BugScript {
   if (bug.script !== null) return bug.script;
   throw new UsageError(
-    `${bug.id} has no script: try \`detcd swarm --bug ${bug.id}\`, which looks for it in every story.`,
+    `${bug.id} has no script. Try \`detcd swarm --bug ${bug.id}\`, which searches all scenarios for it.`,
   );
 }
 
-/** Hunts the bugs and tells each finding as it comes. */
+/** Searches for the bugs with random seeds, and prints each result as it arrives. */
 async function huntBugs(names: readonly string[], flags: HuntFlags): Promise<number> {
   const { seeds: runs, jobs, runLimit: runLimitMs = 120_000, record } = flags;
-  const quarries = quarriesNamed(names);
+  const targets = targetsNamed(names);
   const json = flags.json === true;
-  const width = Math.max(0, ...quarries.map(({ bug }) => bug.id.length));
-  const onFinding = (finding: Finding): void => {
+  const width = Math.max(0, ...targets.map(({ bug }) => bug.id.length));
+  const onFinding = (finding: HuntResult): void => {
     if (!json)
       print(
-        `${finding.bug.padEnd(width)}  ${findingText(finding).message}, ${(finding.wallMs / 1000).toFixed(1)} s`,
+        `${finding.bug.padEnd(width)}  ${describeSearchResult(finding).message}, ${(finding.wallMs / 1000).toFixed(1)} s`,
       );
   };
-  const findings = await huntAll(quarries, { runs, jobs, runLimitMs, onFinding });
+  const findings = await huntAll(targets, { runs, jobs, runLimitMs, onFinding });
   const command = ['npx detcd bugs hunt', ...names, `--seeds ${runs}`].join(' ');
-  const result: Hunted = { date: new Date().toISOString().slice(0, 10), command, findings };
-  if (record !== undefined) writeRecord(record, names.length === 0 ? result : amended(hunted, findings));
+  const result: HuntReport = { date: new Date().toISOString().slice(0, 10), command, findings };
+  if (record !== undefined) writeRecord(record, names.length === 0 ? result : mergeHuntResults(hunted, findings));
+  const foundCount = findings.filter(({ found }) => found !== null).length;
+  const verdict = foundCount === findings.length ? 'passed' : 'failed';
+  const reason = `found ${foundCount} of ${plural(findings.length, 'injected bug')}`;
   if (json) printJson(result);
-  return findings.every(({ found }) => found !== null) ? exitCodes.passed : exitCodes.violation;
+  else print(formatVerdict(verdict, reason, styleFor(process.stdout)));
+  return exitCodes[verdict];
 }
 
-/** A bug to be found, and the script that names the stories to look in. */
-interface Quarry {
-  readonly bug: PlantedBug;
+/** A bug to search for, with the script that names the scenarios to try. */
+interface HuntTarget {
+  readonly bug: InjectedBug;
   readonly script: BugScript;
 }
 
-/** Those named, or all that have a script. */
-function quarriesNamed(names: readonly string[]): readonly Quarry[] {
+/** Returns the named bugs, or all bugs that have a script if `names` is empty. */
+function targetsNamed(names: readonly string[]): readonly HuntTarget[] {
   if (names.length > 0) {
     return names.flatMap(bugsNamed).map((bug) => ({ bug, script: scriptOf(bug) }));
   }
-  return plantedBugs.flatMap((bug) => (bug.script === null ? [] : [{ bug, script: bug.script }]));
+  return injectedBugs.flatMap((bug) => (bug.script === null ? [] : [{ bug, script: bug.script }]));
 }
 
-function writeRecord(path: string, found: Hunted): void {
-  const text = `import type { Hunted } from './hunt.ts';
+function writeRecord(path: string, found: HuntReport): void {
+  const text = `import type { HuntReport } from './hunt.ts';
 
-/** What \`npm run hunt\` found last, and wrote here. */
-export const hunted: Hunted = ${literal(found)};
+/** The latest search results. Generated by \`npm run hunt\`. */
+export const hunted: HuntReport = ${literal(found)};
 `;
   try {
     writeFileSync(path, text);
@@ -260,8 +267,8 @@ export const hunted: Hunted = ${literal(found)};
   }
 }
 
-/** As prettier leaves it: a finding a line. */
-function literal({ date, command, findings }: Hunted): string {
+/** Formats the results as TypeScript in prettier's style, one bug per line. */
+function literal({ date, command, findings }: HuntReport): string {
   const rows = findings.map(({ bug, runs, found, wallMs }) => {
     const where = found === null ? 'null' : `{ scenario: '${found.scenario}', seed: '${found.seed}' }`;
     return `    { bug: '${bug}', runs: ${runs}, found: ${where}, wallMs: ${wallMs} },`;
@@ -279,45 +286,47 @@ interface HuntOptions {
   /** Runs for each bug. */
   readonly runs: number;
   readonly jobs: number;
-  /** Real time after which a run is ended, in ms. */
+  /** Wall time after which a run is aborted, in milliseconds. */
   readonly runLimitMs: number;
-  readonly onFinding: (finding: Finding) => void;
+  readonly onFinding: (finding: HuntResult) => void;
 }
 
-/** Hunts the bugs, as many at once as there are jobs, each in a thread of its own. Findings are in the order of the bugs. */
-async function huntAll(quarries: readonly Quarry[], options: HuntOptions): Promise<readonly Finding[]> {
-  const findings = new Map<string, Finding>();
-  const waiting = [...quarries];
+/**
+ * Searches for `options.jobs` bugs at a time, each in its own thread. Results are in the order of `targets`.
+ */
+async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Promise<readonly HuntResult[]> {
+  const findings = new Map<string, HuntResult>();
+  const waiting = [...targets];
   const worker = async (): Promise<void> => {
-    for (let quarry = waiting.shift(); quarry !== undefined; quarry = waiting.shift()) {
-      const runner = new ThreadRunner({ bugs: [quarry.bug.id], files: [] }, options.runLimitMs);
-      // One bug after another is the point: each job has its own.
-      const finding = await hunt(quarry, runner, options.runs); // oxlint-disable-line no-await-in-loop
+    for (let target = waiting.shift(); target !== undefined; target = waiting.shift()) {
+      const runner = new ThreadRunner({ bugs: [target.bug.id], files: [] }, options.runLimitMs);
+      // Sequential on purpose: each job searches for one bug at a time.
+      const finding = await hunt(target, runner, options.runs); // oxlint-disable-line no-await-in-loop
       await runner.stop(); // oxlint-disable-line no-await-in-loop
-      findings.set(quarry.bug.id, finding);
+      findings.set(target.bug.id, finding);
       options.onFinding(finding);
     }
   };
   await Promise.all(Array.from({ length: options.jobs }, worker));
-  return quarries.flatMap(({ bug }) => findings.get(bug.id) ?? []);
+  return targets.flatMap(({ bug }) => findings.get(bug.id) ?? []);
 }
 
-/** Runs until the bug's check catches it. What another check says, or a run that throws, is not counted as found. */
-async function hunt({ bug, script }: Quarry, runner: Runner, runs: number): Promise<Finding> {
+/** Runs seeds until the bug's own check fails. Other violations, and runs that throw, do not count. */
+async function hunt({ bug, script }: HuntTarget, runner: Runner, runs: number): Promise<HuntResult> {
   const startMs = performance.now();
   let made = 0;
   for (const run of huntRuns(script, runs)) {
-    const answer = await runner.run(run); // oxlint-disable-line no-await-in-loop
+    const outcome = await runner.run(run); // oxlint-disable-line no-await-in-loop
     made++;
-    if (!isCaught(bug, brokenChecks(answer))) continue;
+    if (!isCaught(bug, brokenChecks(outcome))) continue;
     const { scenario, seed } = run;
     return { bug: bug.id, runs: made, found: { scenario, seed }, wallMs: sinceMs(startMs) };
   }
   return { bug: bug.id, runs: made, found: null, wallMs: sinceMs(startMs) };
 }
 
-function brokenChecks(answer: RunAnswer): readonly string[] {
-  return answer.kind === 'result' ? answer.result.failures.map(({ id }) => id) : [answer.violation.id];
+function brokenChecks(outcome: RunOutcome): readonly string[] {
+  return outcome.kind === 'result' ? outcome.result.failures.map(({ id }) => id) : [outcome.violation.id];
 }
 
 function sinceMs(startMs: number): number {

@@ -1,6 +1,6 @@
 /**
- * `detcd check`: judges files of histories (sim/api/history_file.ts), or runs a scenario twice here and once in a new process and compares
- * the digests.
+ * `detcd check`: checks history files (sim/api/history_file.ts). With `--determinism` it runs a scenario
+ * twice in this process and once in a new one, and compares the digests.
  */
 import { constants } from 'node:buffer';
 import { spawnSync } from 'node:child_process';
@@ -20,13 +20,13 @@ import {
   parseRobustnessWatches,
 } from '../../sim/services/etcd/checkers/history/robustness.ts';
 import {
-  JudgeError,
-  type Judgement,
-  type JudgeOptions,
-  judgeRecorded,
+  HistoryCheckError,
+  type HistoryCheckResult,
+  type HistoryCheckOptions,
+  checkParsedHistory,
   modelNames,
   parseRecorded,
-  type Recorded,
+  type ParsedHistory,
   recordedLines,
 } from '../../sim/api/history_file.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
@@ -44,10 +44,11 @@ import {
   type RunFlags,
   runOptions,
 } from '../shared/flags.ts';
-import { scenarioRequest } from '../shared/which_run.ts';
-import { escapedHtml, grouped, plural, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
+import { scenarioRequest } from '../shared/run_selection.ts';
+import { escapeHtml, grouped, plural, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
-import { brokenBy, exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { describeInputError, exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { formatVerdict } from '../../sim/api/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readOpened, standardInput } from '../../sim/api/opened_file.ts';
 import { execute } from './run.ts';
@@ -67,18 +68,11 @@ interface CheckFlags extends RunFlags {
 export function defineCheck(command: CliCommand): void {
   command
     .explain(
-      `Judges histories that were recorded of an etcd, or of another store: one line for each file, and a
-      total. Reads detcd's JSON lines (\`detcd run --history\`; docs/reference/checkers.md), Jepsen's etcd logs and
-      EDN maps, Porcupine's key-value logs, and folders of reports of etcd's robustness suite
-      (client-N/operations.json, watch.json). JSON lines of a recipe are judged as that recipe. FILE may
-      be packed with gzip; - is the standard input. If one can't be judged, the others are all the same.
-
-      With --determinism: runs the scenario twice in this process and once in a new one, and compares the
-      digests over all their events.`,
+      "Checks histories recorded from etcd or another store, and prints a verdict for each file. It reads detcd's JSON lines (`detcd run --history`), Jepsen's logs and EDN, Porcupine's key-value logs, and report folders of etcd's robustness suite (client-N/operations.json, watch.json). A recipe's history is checked against that recipe. FILE may be gzipped, and - is standard input. An unreadable file does not stop the others from being checked. See docs/reference/checkers.md.\n\nWith --determinism, runs the scenario twice in this process and once in a new one, and compares the digests of all events.",
     )
     .argument('<FILE...>', 'histories, or one scenario with --determinism')
     .addOption(
-      new Option('--model <NAME>', 'the model to check (default: what suits the file)').choices(modelNames),
+      new Option('--model <NAME>', 'the model to check against (default: inferred from the file)').choices(modelNames),
     )
     .addOption(
       new Option(
@@ -88,18 +82,18 @@ export function defineCheck(command: CliCommand): void {
     )
     .option(
       '--time <T>',
-      'wall time for each file, after which it is undecided (default: 10s)',
+      'wall time for each file, after which it is inconclusive (default: 10s)',
       parseDurationMs,
     )
     .option('--memory <MB>', 'approximate memory limit of a search', integer(1, 1_000_000), 1000)
     .option('--explain', 'show why no order explains each violation')
-    .option('--html <OUT>', 'write the verdicts as a page, with a timeline for each history')
+    .option('--html <OUT>', 'write the verdicts as HTML, with a timeline for each history')
     .json()
     .optionsGroup('Determinism:')
     .addOption(new Option('--determinism', 'check a scenario instead of histories').conflicts(historyFlags))
     .addOptions(runOptions())
     .exitCodes(
-      '0 all linearizable (all the same), 1 not, 3 undecided, 2 a mistake on the command line or in a file',
+      '0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE',
     )
     .runs((files: string[], flags: CheckFlags) =>
       (flags.determinism ? checkDeterminism : checkFiles)(files, flags),
@@ -111,10 +105,10 @@ const historyFlags = ['model', 'keys', 'time', 'memory', 'explain', 'html'];
 // --- histories
 
 const timeDefaultMs = 10_000;
-/** What a search keeps of a configuration: that it has been there, and what led there. */
+/** Approximate memory for each state that a search has visited, including the link to its predecessor. */
 const bytesPerEntry = 100;
 
-/** What judging a file may cost: a clock that begins now, and memory. */
+/** Returns the time and memory budget for one file. The time starts now. */
 function budgetOf(flags: CheckFlags): Budget {
   const endMs = performance.now() + (flags.time ?? timeDefaultMs);
   return {
@@ -127,20 +121,20 @@ function budgetOf(flags: CheckFlags): Budget {
 function checkFiles(files: readonly string[], flags: CheckFlags): number {
   const misplaced = runFlagNames.find((flag) => flag in flags);
   if (misplaced !== undefined)
-    throw new UsageError(`detcd check: --${misplaced} only goes with --determinism.`);
+    throw new UsageError(`detcd check: --${misplaced} applies only with --determinism.`);
   const [first] = files;
   if (first !== undefined && !existsSync(first) && findScenario(first) !== undefined) {
-    throw new UsageError(`detcd check: ${first} is a scenario: say what to check: --determinism.`);
+    throw new UsageError(`detcd check: ${first} is a scenario, not a history. Add --determinism, or use \`detcd run\`.`);
   }
   const { model, keys } = flags;
-  const asked = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
+  const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
   const style = styleFor(process.stdout);
   const json = flags.json === true;
   const page = flags.html;
   const checked: CheckedFile[] = [];
-  const refused: RefusedFile[] = [];
+  const refused: InvalidFile[] = [];
   const results = files.map((file) => {
-    const each = checkFile(file, { ...budgetOf(flags), ...asked });
+    const each = checkFile(file, { ...budgetOf(flags), ...requested });
     if ('error' in each) {
       printError(`${each.error}\n`);
       refused.push(each);
@@ -150,11 +144,11 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
     const timeline = page === undefined ? null : writeTimeline(page, checked.length + 1, each);
     checked.push({ file: path, judgement: verdict, timeline });
     if (!json) printFile(each, flags.explain === true, style);
-    // The order of a million operations is nobody's to read.
+    // The linearization is left out of the JSON: it can list a million operations.
     const { order: _, ...judgement } = each.judgement;
     return { file, ...judgement };
   });
-  const count = (verdict: Judgement['verdict']): number =>
+  const count = (verdict: HistoryCheckResult['verdict']): number =>
     checked.filter(({ judgement }) => judgement.verdict === verdict).length;
   const total = {
     linearizable: count('linearizable'),
@@ -163,29 +157,24 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
     refused: refused.length,
   };
   if (page !== undefined) writePage(page, checked, refused);
+  // A file that could not be read was not checked, so the whole cannot have passed.
+  const verdict = total.violation > 0 ? 'failed' : total.unknown + total.refused > 0 ? 'inconclusive' : 'passed';
   if (json) printJson({ files: results, total });
-  else if (files.length > 1) {
-    const without = refused.length === 0 ? '' : `, ${refused.length} could not be judged`;
-    print(
-      `${plural(files.length, 'file')}: ${total.linearizable} linearizable, ${total.violation} not, ${total.unknown} undecided${without}`,
-    );
+  else if (files.length > 1 || (flags.explain === true && verdict === 'failed')) {
+    const unreadable = refused.length === 0 ? '' : `, ${refused.length} could not be checked`;
+    const counts = `${total.linearizable} passed, ${total.violation} failed, ${total.unknown} inconclusive`;
+    print(`\n${formatVerdict(verdict, `${plural(files.length, 'file')}: ${counts}${unreadable}`, style)}`);
   }
-  if (refused.length > 0) return exitCodes.usage;
-  if (total.violation > 0) return exitCodes.violation;
-  return total.unknown > 0 ? exitCodes.undecided : exitCodes.passed;
+  return refused.length > 0 ? exitCodes.usage : exitCodes[verdict];
 }
 
-const marks = {
-  linearizable: ['LINEARIZABLE', 'green'],
-  violation: ['VIOLATION   ', 'red'],
-  unknown: ['UNKNOWN     ', 'yellow'],
-} as const;
+const verdictNames = { linearizable: 'passed', violation: 'failed', unknown: 'inconclusive' } as const;
 
-function printFile({ file, judgement }: JudgedFile, explain: boolean, style: Style): void {
+function printFile({ file, judgement }: CheckedHistory, explain: boolean, style: Style): void {
   const { verdict, operations, form, checks, violations } = judgement;
-  const [mark, colour] = marks[verdict];
-  print(`${style(mark, colour)}  ${file}  ${style(`${plural(operations, 'operation')}, ${form}`, 'dim')}`);
-  // How far transactions get, and how sure that is, is more than the verdict says.
+  const contents = `${plural(operations, 'operation')}, ${form}, ${judgement.model} model`;
+  print(`${formatVerdict(verdictNames[verdict], file, style)}  ${style(contents, 'dim')}`);
+  // The verdict does not include the strongest isolation level that holds, so print that too.
   for (const { id, status, detail } of checks)
     if (id === 'history/isolation' && status === 'passed') print(wrapped(detail.message, '  '));
   if (verdict === 'unknown') {
@@ -206,58 +195,64 @@ function printFile({ file, judgement }: JudgedFile, explain: boolean, style: Sty
 
 interface CheckedFile {
   readonly file: string;
-  readonly judgement: Judgement;
-  /** The page that shows it, beside the one with all verdicts; null if there is none. */
+  readonly judgement: HistoryCheckResult;
+  /** The file name of its timeline, next to the HTML summary. Null if none was written. */
   readonly timeline: string | null;
 }
 
-interface JudgedFile extends Omit<CheckedFile, 'timeline'> {
-  readonly recorded: Recorded;
+interface CheckedHistory extends Omit<CheckedFile, 'timeline'> {
+  readonly recorded: ParsedHistory;
 }
 
-interface RefusedFile {
+interface InvalidFile {
   readonly file: string;
-  /** Why it can't be judged: a sentence that names the file. */
+  /** Why the file cannot be checked. The message names the file. */
   readonly error: string;
 }
 
-/** Reads and judges one file, `-` (the standard input), or one folder of reports of etcd's robustness suite. */
-function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFile {
+/** Reads and checks a file, `-` (standard input), or a report folder of etcd's robustness suite. */
+function checkFile(path: string, options: HistoryCheckOptions): CheckedHistory | InvalidFile {
   try {
-    const recorded = isFolder(path) ? readReports(path) : readOpened(path, recordedIn);
-    return { file: path, recorded, judgement: judgeRecorded(recorded, options) };
+    const recorded = isFolder(path) ? readReports(path) : readOpened(path, parseHistory);
+    return { file: path, recorded, judgement: checkParsedHistory(recorded, options) };
   } catch (error) {
-    if (error instanceof JudgeError || error instanceof HistoryFormatError)
+    if (error instanceof HistoryCheckError || error instanceof HistoryFormatError)
       return { file: path, error: `${path}: ${error.message}` };
     if (error instanceof UsageError) return { file: path, error: error.message };
-    const said = brokenBy(error as Error);
-    if (said === null) throw error;
-    return { file: path, error: said };
+    const message = describeInputError(error as Error);
+    if (message === null) throw error;
+    return { file: path, error: message };
   }
 }
 
-/** Few enough to stay in the processor's cache. */
-const pieceBytes = 1 << 16;
+/** Small enough to stay in the CPU cache. */
+const chunkBytes = 1 << 16;
 
-/** Our own lines are decoded piece by piece, which halves the memory. What is too long for one text is refused like any other file. */
-function recordedIn(bytes: Buffer): Recorded {
-  // A mark of the byte order passes for white space, but is no JSON.
-  const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, pieceBytes));
+/**
+ * Parses a history. detcd's JSON lines are decoded in chunks, which halves the peak memory. A file longer
+ * than V8's maximum string length is rejected, whatever its format.
+ */
+function parseHistory(bytes: Buffer): ParsedHistory {
+  // 0xef starts a byte order mark, which counts as whitespace but is not valid JSON.
+  const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, chunkBytes));
   if (!isOurs || bytes.length > constants.MAX_STRING_LENGTH)
-    return parseRecorded(bytes.toString('utf8'), requireRoom);
+    return parseRecorded(bytes.toString('utf8'), requireHeapSpace);
   return recordedLines(function* () {
     for (let start = 0, end = 0; start < bytes.length; start = end) {
-      end = bytes.indexOf('\n', start + pieceBytes) + 1 || bytes.length;
+      end = bytes.indexOf('\n', start + chunkBytes) + 1 || bytes.length;
       yield bytes.toString('utf8', start, end);
     }
   });
 }
 
-/** So much of the heap's limit is for objects that die young, at most. Node tells only the sum. */
+/** An upper bound on V8's young generation. Node reports only the limit of the whole heap. */
 const youngBytesMax = (Number.parseInt(process.versions.node, 10) >= 23 ? 192 : 48) * 2 ** 20;
 
-/** Node ends without a word of ours when its heap is full. Judging takes about half as much again as the history. */
-function requireRoom(line: number): void {
+/**
+ * Throws HistoryFormatError before the heap fills up, because Node would abort without a useful message.
+ * Checking needs about 1.5 times the memory of the parsed history.
+ */
+function requireHeapSpace(line: number): void {
   const { heap_size_limit: allBytes } = getHeapStatistics();
   const limitBytes = Math.max(allBytes - youngBytesMax, allBytes / 4);
   const usedBytes = getHeapSpaceStatistics()
@@ -268,7 +263,7 @@ function requireRoom(line: number): void {
   throw new HistoryFormatError(
     line,
     expected,
-    'a longer one: NODE_OPTIONS=--max-old-space-size=MIB gives more',
+    'a larger one: raise the limit with NODE_OPTIONS=--max-old-space-size=MIB',
   );
 }
 
@@ -281,8 +276,8 @@ function isFolder(path: string): boolean {
   }
 }
 
-/** A report's folder holds a folder `client-N` per client; the one of a single client will do, too. */
-function readReports(path: string): Recorded {
+/** Reads a robustness report, which has one `client-N` folder per client, or a single client's folder. */
+function readReports(path: string): ParsedHistory {
   const clients = readdirSync(path)
     .filter((name) => /^client-\d+$/.test(name))
     .sort((a, b) => Number(a.slice('client-'.length)) - Number(b.slice('client-'.length)));
@@ -305,7 +300,7 @@ function readReports(path: string): Recorded {
   }
   if (operations.length === 0 && watches.length === 0) {
     throw new UsageError(
-      `${path}: expected a report of etcd's robustness suite (client-N/operations.json), found none. Other histories are named file by file.`,
+      `${path}: expected a report of etcd's robustness suite (client-N/operations.json), found none. For other histories, name each file.`,
     );
   }
   const numbered = watches.flat().map((watch, at) => ({ ...watch, id: at + 1 }));
@@ -315,9 +310,9 @@ function readReports(path: string): Recorded {
   };
 }
 
-// --- the page
+// --- HTML output
 
-function writePage(path: string, checked: readonly CheckedFile[], refused: readonly RefusedFile[]): void {
+function writePage(path: string, checked: readonly CheckedFile[], refused: readonly InvalidFile[]): void {
   try {
     writeFileSync(path, checkPage(checked, refused));
   } catch (error) {
@@ -325,11 +320,14 @@ function writePage(path: string, checked: readonly CheckedFile[], refused: reado
   }
 }
 
-/** `verdicts.html` has `verdicts.1.html` beside it, and so on. */
+/**
+ * Writes a history's timeline next to the summary (`verdicts.html` gets `verdicts.1.html`), and returns its
+ * name.
+ */
 function writeTimeline(
   page: string,
   number: number,
-  { file, recorded, judgement }: JudgedFile,
+  { file, recorded, judgement }: CheckedHistory,
 ): string | null {
   const run = historyTimeline(basename(file), recorded, judgement);
   const html = run === null ? null : timelinePage(gzipSync(encodeRunFile(run)));
@@ -339,27 +337,27 @@ function writeTimeline(
   return basename(path);
 }
 
-/** The judgements as one page that needs nothing else: a table, and under it each violation in words. */
-function checkPage(checked: readonly CheckedFile[], refused: readonly RefusedFile[]): string {
+/** Returns a self-contained HTML page: a table of verdicts, followed by each file's checks and violations. */
+function checkPage(checked: readonly CheckedFile[], refused: readonly InvalidFile[]): string {
   const rows = checked.map(
     ({ file, judgement: { verdict, form, model, operations } }) =>
-      `<tr class="${verdict}"><td>${escapedHtml(file)}</td><td>${verdict}</td><td>${operations}</td><td>${escapedHtml(form)}</td><td>${model}</td></tr>`,
+      `<tr class="${verdict}"><td>${escapeHtml(file)}</td><td>${verdictNames[verdict]}</td><td>${operations}</td><td>${escapeHtml(form)}</td><td>${model}</td></tr>`,
   );
-  const unjudged = refused.map(
+  const unchecked = refused.map(
     ({ file, error }) =>
-      `<tr class="unknown"><td>${escapedHtml(file)}</td><td>not judged</td><td colspan="3">${escapedHtml(error)}</td></tr>`,
+      `<tr class="unknown"><td>${escapeHtml(file)}</td><td>not checked</td><td colspan="3">${escapeHtml(error)}</td></tr>`,
   );
   const details = checked.map(({ file, judgement, timeline }) => {
     const checks = judgement.checks.map(
       ({ id, guarantee, status, detail }) =>
-        `<tr class="${status}"><td>${escapedHtml(id)}</td><td>${status}</td><td>${escapedHtml(guarantee)} <small>${escapedHtml(detail.message)}</small></td></tr>`,
+        `<tr class="${status}"><td>${escapeHtml(id)}</td><td>${status}</td><td>${escapeHtml(guarantee)} <small>${escapeHtml(detail.message)}</small></td></tr>`,
     );
     const violations = judgement.violations.map(
       ({ id, message, details: lines, picture }) =>
-        `<h3>${escapedHtml(id)}</h3><p>${escapedHtml(message)}</p>${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapedHtml(lines.map((line) => line.message).join('\n'))}</pre>`,
+        `<h3>${escapeHtml(id)}</h3><p>${escapeHtml(message)}</p>${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapeHtml(lines.map((line) => line.message).join('\n'))}</pre>`,
     );
     const link = timeline === null ? '' : `<p><a href="${encodeURI(timeline)}">Timeline</a></p>`;
-    return `<section><h2>${escapedHtml(file)}</h2>${link}<table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
+    return `<section><h2>${escapeHtml(file)}</h2>${link}<table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
   });
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>detcd check</title>
@@ -373,8 +371,8 @@ td, th { text-align: left; padding: 0.25rem 0.75rem; border-bottom: 1px solid #d
 pre { background: #f6f8fa; padding: 0.75rem; overflow-x: auto; }
 </style></head><body>
 <h1>detcd check</h1>
-<table><tr><th>file</th><th>verdict</th><th>operations</th><th>form</th><th>model</th></tr>
-${[...rows, ...unjudged].join('\n')}
+<table><tr><th>file</th><th>verdict</th><th>operations</th><th>format</th><th>model</th></tr>
+${[...rows, ...unchecked].join('\n')}
 </table>
 ${details.join('\n')}
 </body></html>
@@ -385,7 +383,7 @@ ${details.join('\n')}
 
 function checkDeterminism([name = '', ...more]: readonly string[], flags: CheckFlags): number {
   if (more.length > 0)
-    throw new UsageError(`detcd check: expected only a scenario, got also "${more.join(' ')}".`);
+    throw new UsageError(`detcd check: --determinism takes one scenario. Remove "${more.join(' ')}".`);
   const request = scenarioRequest(name, flags);
   const { scenario } = request;
   const json = flags.json === true;
@@ -400,14 +398,18 @@ function checkDeterminism([name = '', ...more]: readonly string[], flags: CheckF
     printJson({ scenario: scenario.name, seed: request.seed, same, digests, traceEvents });
   } else {
     const style = styleFor(process.stdout);
-    const verdict = same ? style('SAME', 'green') : style('DIFFERENT', 'red');
-    print(`${verdict}  ${scenario.name} seed ${request.seed}, ${grouped(first.summary.traceEvents)} events`);
+    print(`${scenario.name}  seed ${request.seed}  ${grouped(first.summary.traceEvents)} events`);
     print(`  first run    ${digests.first}`);
     print(`  second run   ${digests.second}`);
     print(`  new process  ${digests.newProcess}`);
     if (first.digest !== second.digest) for (const line of differenceLines(one, two)) print(`  ${line}`);
+    print(
+      same
+        ? formatVerdict('passed', 'all three runs are identical', style)
+        : formatVerdict('failed', 'nondeterminism detected: the runs differ', style),
+    );
   }
-  return same ? exitCodes.passed : exitCodes.violation;
+  return same ? exitCodes.passed : exitCodes.failed;
 }
 
 const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));

@@ -1,8 +1,8 @@
-/** `detcd compare`: the same trouble for several systems, side by side. */
+/** `detcd compare`: injects the same fault into several systems and prints the results side by side. */
 import { clientsMax } from '../../core/limits.ts';
 import { type Comparison, detection } from '../../scenarios/models/detection.ts';
 import { failover } from '../../scenarios/models/failover.ts';
-import { capacity } from '../../scenarios/models/multiraft_stories.ts';
+import { capacity } from '../../scenarios/models/multiraft_scenarios.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
 import { styleFor, wrapped } from '../../sim/api/format.ts';
@@ -16,22 +16,21 @@ const comparisons: readonly Comparison[] = [failover, detection, capacity];
 export function defineCompare(command: CliCommand): void {
   command
     .explain(
-      `Puts the same trouble to several systems, and shows what each made of it. All comparisons if none is
-      named.`,
+      'Injects the same fault into several systems and shows how each behaves. Runs all comparisons if none is named.',
     )
     .argument('[NAME...]')
     .option('--seeds <N>', 'runs for each row', integer(1, 1000), 5)
     .option(
       '--machines <N>',
-      `this many, up to ${clientsMax}, instead of the usual numbers`,
+      `use N machines, up to ${clientsMax}, instead of the default sizes`,
       integer(3, clientsMax),
     )
     .json()
     .addHelpText(
       'after',
-      `\nComparisons:\n${comparisons.map(({ name, sentence }) => `  ${name.padEnd(16)}${sentence}`).join('\n')}`,
+      `\nComparisons:\n${comparisons.map(({ name, description: sentence }) => `  ${name.padEnd(16)}${sentence}`).join('\n')}`,
     )
-    .exitCodes('0 compared, 2 a mistake on the command line')
+    .exitCodes('0 success, 2 usage error')
     .runs(compare);
 }
 
@@ -54,8 +53,8 @@ function comparisonNamed(name: string): Comparison {
   );
 }
 
-/** The first column is as wide as its names can be; a row is shown as soon as it is there. */
-function show({ sentence, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
+/** Prints each row as soon as it is computed, which is why the first column has a fixed width. */
+function show({ description: sentence, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
   const style = styleFor(process.stdout);
   const line = (cells: readonly string[]): string =>
     cells

@@ -1,4 +1,4 @@
-/** `detcd convert`: a trace in another format, which the end of the new name tells. */
+/** `detcd convert`: writes a trace in the format that the output file's extension selects. */
 import { closeSync, openSync, statSync, writeSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
@@ -13,49 +13,45 @@ import { readRunFile, timelinePage } from '../../sim/api/run_files.ts';
 const name = 'convert';
 
 interface Format {
-  readonly ending: string;
-  readonly words: string;
-  /** The whole file in pieces. Throws UsageError. */
-  readonly pieces: (file: RunFile) => Iterable<string | Uint8Array>;
+  readonly extension: string;
+  readonly description: string;
+  /** Returns the file's contents in chunks. Throws UsageError. */
+  readonly chunks: (file: RunFile) => Iterable<string | Uint8Array>;
 }
 
-/** By the ends of their names; what ends with more comes first. */
+/** The output formats. The first whose extension matches is used. */
 const formats: readonly Format[] = [
-  { ending: '.detcd', words: 'a trace', pieces: (file) => [gzipSync(encodeRunFile(file), { level: 6 })] },
-  { ending: '.jsonl.gz', words: 'JSON lines, gzipped', pieces: gzippedLines },
-  { ending: '.jsonl', words: 'JSON lines', pieces: jsonLines },
-  { ending: '.json', words: 'a Chrome trace, for Perfetto', pieces: chromeTrace },
-  { ending: '.html', words: 'a page that needs no other file', pieces: page },
+  { extension: '.detcd', description: 'a trace', chunks: (file) => [gzipSync(encodeRunFile(file), { level: 6 })] },
+  { extension: '.jsonl.gz', description: 'JSON lines, gzipped', chunks: gzippedLines },
+  { extension: '.jsonl', description: 'JSON lines', chunks: jsonLines },
+  { extension: '.json', description: 'a Chrome trace, for Perfetto', chunks: chromeTrace },
+  { extension: '.html', description: 'a self-contained HTML report', chunks: page },
 ];
 
 /** Defines `detcd convert`. */
 export function defineConvert(command: CliCommand): void {
   command
     .explain(
-      `TRACE is a trace that \`detcd run\` wrote, or one of JSON lines. What is written to FILE is told by
-      the end of its name.
-
-      JSON lines have every event with its arguments by name, and can be converted back to the same trace
-      (docs/reference/trace.md).`,
+      "Converts TRACE, a binary trace or JSON lines, to the format that FILE's extension selects. JSON lines contain every event with named arguments, and convert back to the same trace (docs/reference/trace.md).",
     )
     .arguments('<TRACE> <FILE>')
     .json()
     .addHelpText(
       'after',
-      `\nFormats:\n${formats.map(({ ending, words }) => `  ${ending.padEnd(12)}${words}`).join('\n')}`,
+      `\nFormats:\n${formats.map(({ extension, description }) => `  ${extension.padEnd(12)}${description}`).join('\n')}`,
     )
-    .exitCodes('0 written, 2 a mistake on the command line, or a file that is no trace')
+    .exitCodes('0 success, 2 usage error or invalid trace')
     .runs(convert);
 }
 
 function convert(from: string, to: string, flags: JsonFlags): number {
-  const format = formats.find(({ ending }) => to.endsWith(ending));
+  const format = formats.find(({ extension }) => to.endsWith(extension));
   if (format === undefined) {
-    const endings = formats.map(({ ending }) => ending).join(', ');
-    throw new UsageError(`detcd ${name}: ${to}: expected a name that ends with ${endings}.`);
+    const extensions = formats.map(({ extension }) => extension).join(', ');
+    throw new UsageError(`detcd ${name}: ${to}: unknown extension. Use one of ${extensions}.`);
   }
   const file = readRunFile(from);
-  writePieces(to, format.pieces(file));
+  writeChunks(to, format.chunks(file));
   const result = {
     file: to,
     bytes: statSync(to).size,
@@ -63,15 +59,15 @@ function convert(from: string, to: string, flags: JsonFlags): number {
     digest: file.info.digest,
   };
   if (flags.json === true) printJson(result);
-  else print(`${to}: ${format.words}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
+  else print(`${to}: ${format.description}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
   return exitCodes.passed;
 }
 
-function writePieces(path: string, pieces: Iterable<string | Uint8Array>): void {
+function writeChunks(path: string, chunks: Iterable<string | Uint8Array>): void {
   let file = -1;
   try {
     file = openSync(path, 'w');
-    for (const piece of pieces) writeWhole(file, typeof piece === 'string' ? Buffer.from(piece) : piece);
+    for (const chunk of chunks) writeWhole(file, typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
   } catch (error) {
     if (error instanceof UsageError) throw error;
     throw new UsageError(`${path}: can't write it: ${failureReason(error)}`);
@@ -84,15 +80,15 @@ function writeWhole(file: number, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
 }
 
-/** One stream of gzip: browsers do not read several, one behind the other. */
+/** Writes a single gzip stream, because browsers cannot read concatenated ones. */
 function gzippedLines(file: RunFile): Uint8Array[] {
-  const pieces: Buffer[] = [];
-  for (const piece of jsonLines(file)) pieces.push(Buffer.from(piece));
-  return [gzipSync(Buffer.concat(pieces), { level: 6 })];
+  const chunks: Buffer[] = [];
+  for (const chunk of jsonLines(file)) chunks.push(Buffer.from(chunk));
+  return [gzipSync(Buffer.concat(chunks), { level: 6 })];
 }
 
 function page(file: RunFile): string[] {
   const text = timelinePage(gzipSync(encodeRunFile(file), { level: 6 }));
-  if (text === null) throw new UsageError('the page has not been built: run `npm run build` first.');
+  if (text === null) throw new UsageError('the viewer has not been built: run `npm run build` first.');
   return [text];
 }

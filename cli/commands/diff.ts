@@ -1,5 +1,6 @@
 /**
- * `detcd diff`: the first event in which two runs differ. Traces carry a digest per event, so it is found by binary search.
+ * `detcd diff`: finds the first event at which two runs differ, by binary search over their per-event
+ * digests.
  */
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
@@ -10,20 +11,19 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { integer } from '../shared/flags.ts';
 import { grouped, styleFor } from '../../sim/api/format.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
-import { durationText, replayingLine } from '../../sim/api/command_lines.ts';
-import { eventWords, interventionWords, readRunFile } from '../../sim/api/run_files.ts';
+import { durationText, replayCommand } from '../../sim/api/command_lines.ts';
+import { formatEvent, formatScheduledFault, readRunFile } from '../../sim/api/run_files.ts';
 
 /** Defines `detcd diff`. */
 export function defineDiff(command: CliCommand): void {
   command
     .explain(
-      `Compares two traces that \`detcd run\` wrote event by event (by binary search over their digests),
-      and shows the first event in which they differ, those before it, and what follows on both sides.`,
+      'Compares two traces event by event. Shows the first event at which they differ, the events before it, and what follows in each trace.',
     )
     .arguments('<A> <B>')
     .option('--rows <N>', 'events to show before and after the difference', integer(1, 1000), 5)
     .json()
-    .exitCodes('0 the same run; 1 they differ; 2 a mistake on the command line, or a file that is no trace')
+    .exitCodes('0 the runs are identical, 1 they differ, 2 usage error or invalid trace')
     .runs(diff);
 }
 
@@ -32,64 +32,64 @@ function diff(pathA: string, pathB: string, flags: JsonFlags & { readonly rows: 
   const found = compare(a, b, flags.rows);
   if (flags.json === true) printJson(found);
   else printComparison(found, a, b, [pathA, pathB]);
-  return found.event === null ? exitCodes.passed : exitCodes.violation;
+  return found.event === null ? exitCodes.passed : exitCodes.failed;
 }
 
 interface Comparison {
   /** Index of the first event that differs; null if none does. */
   readonly event: number | null;
   readonly before: readonly string[];
-  /** From that event on; empty for a trace that ends there. */
+  /** Trace A's events from the first difference on. Empty if the trace ends there. */
   readonly a: readonly string[];
   readonly b: readonly string[];
   readonly events: readonly [number, number];
-  /** What of the runs' heads differs, a sentence each. */
+  /** The differences between the two trace headers, one line each. */
   readonly heads: readonly string[];
 }
 
 function compare(a: RunFile, b: RunFile, rows: number): Comparison {
   const event = firstDifferentEvent(a, b);
   const at = event ?? 0;
-  const words = (file: RunFile, from: number, to: number): string[] => {
+  const describeRange = (file: RunFile, from: number, to: number): string[] => {
     const out: string[] = [];
-    for (let i = Math.max(0, from); i < Math.min(to, file.trace.length); i++) out.push(eventWords(file, i));
+    for (let i = Math.max(0, from); i < Math.min(to, file.trace.length); i++) out.push(formatEvent(file, i));
     return out;
   };
   return {
     event,
-    before: event === null ? [] : words(a, at - rows, at),
-    a: event === null ? [] : words(a, at, at + rows),
-    b: event === null ? [] : words(b, at, at + rows),
+    before: event === null ? [] : describeRange(a, at - rows, at),
+    a: event === null ? [] : describeRange(a, at, at + rows),
+    b: event === null ? [] : describeRange(b, at, at + rows),
     events: [a.trace.length, b.trace.length],
-    heads: headDifferences(a.info, b.info),
+    heads: headerDifferences(a.info, b.info),
   };
 }
 
-function headDifferences(a: RunInfo, b: RunInfo): string[] {
+function headerDifferences(a: RunInfo, b: RunInfo): string[] {
   const out: string[] = [];
-  const say = (what: string, left: string, right: string): void => {
+  const addDifference = (what: string, left: string, right: string): void => {
     if (left !== right) out.push(`${what}: ${left} and ${right}`);
   };
-  say('build', a.build, b.build);
-  say('scenario', a.scenario, b.scenario);
-  say('seed', a.seed, b.seed);
-  say('duration', durationText(a.options.durationMs), durationText(b.options.durationMs));
-  say('planted bugs', a.options.bugs.join(', ') || 'none', b.options.bugs.join(', ') || 'none');
+  addDifference('build', a.build, b.build);
+  addDifference('scenario', a.scenario, b.scenario);
+  addDifference('seed', a.seed, b.seed);
+  addDifference('duration', durationText(a.options.durationMs), durationText(b.options.durationMs));
+  addDifference('injected bugs', a.options.bugs.join(', ') || 'none', b.options.bugs.join(', ') || 'none');
   for (const option of ['members', 'clients', 'load', 'imported', 'source'] as const) {
-    say(option, shown(a.options[option]), shown(b.options[option]));
+    addDifference(option, formatOption(a.options[option]), formatOption(b.options[option]));
   }
   const [left, right] = [a.faultSchedule, b.faultSchedule];
   const at = left.findIndex((one, i) => JSON.stringify(one) !== JSON.stringify(right[i]));
   const first = at < 0 && right.length > left.length ? left.length : at;
-  const told = (list: typeof left, info: RunInfo): string => {
+  const describeFirst = (list: typeof left, info: RunInfo): string => {
     const one = list[first];
-    return one === undefined ? 'none' : interventionWords(one, info);
+    return one === undefined ? 'none' : formatScheduledFault(one, info);
   };
-  if (first >= 0) say(`intervention ${first + 1}`, told(left, a), told(right, b));
+  if (first >= 0) addDifference(`fault ${first + 1}`, describeFirst(left, a), describeFirst(right, b));
   return out;
 }
 
-function shown(value: unknown): string {
+function formatOption(value: unknown): string {
   return value === undefined ? 'none' : JSON.stringify(value);
 }
 
@@ -104,7 +104,7 @@ function printComparison(
     ['A', left, paths[0]],
     ['B', right, paths[1]],
   ] as const) {
-    print(`${name}  ${info.scenario}  seed ${info.seed}  ${replayingLine(path, info)}`);
+    print(`${name}  ${info.scenario}  seed ${info.seed}  ${replayCommand(path, info)}`);
   }
   for (const line of heads) print(`  ${line}`);
   print('');
@@ -127,8 +127,9 @@ function printComparison(
 }
 
 /**
- * Index of the first event in which two runs differ; the shorter one's length if it is the beginning of the other; null if they are
- * the same. Rows are compared by binary search over their digests; a text that two runs keep under the same number counts, too.
+ * Returns the index of the first event at which two runs differ, or null if they are identical. If one trace
+ * is a prefix of the other, returns the shorter length. Two events also differ if they use the same string
+ * table index for different strings.
  */
 export function firstDifferentEvent(a: RunFile, b: RunFile): number | null {
   const byRows = firstDifference(a.trace, b.trace);
@@ -137,7 +138,7 @@ export function firstDifferentEvent(a: RunFile, b: RunFile): number | null {
   return byRows === a.trace.length && byRows === b.trace.length ? null : byRows;
 }
 
-/** Number of the first text that differs, of those that both have. */
+/** Returns the first index at which two string tables differ, or the length of the shorter one. */
 function firstDifferentText(a: readonly string[], b: readonly string[]): number {
   const end = Math.min(a.length, b.length);
   for (let number = 0; number < end; number++) if (a[number] !== b[number]) return number;
@@ -145,8 +146,8 @@ function firstDifferentText(a: readonly string[], b: readonly string[]): number 
 }
 
 /**
- * The first event before `end` whose words differ. Texts get their numbers in the order of their first use, so before the first
- * different text there is nothing to find.
+ * Returns the first event before `end` whose description differs, or null. Strings are numbered in order of
+ * first use, so only events that use index `text` or a later one need to be compared.
  */
 function firstTextUse(a: RunFile, b: RunFile, text: number, end: number): number | null {
   if (text >= Math.min(a.trace.strings.length, b.trace.strings.length)) return null;

@@ -1,6 +1,6 @@
 /**
- * `detcd dump-db`: a bbolt file as people read it, ours or a real etcd's: meta pages, pages, buckets, and the pairs of a bucket in words. A
- * damaged file is read as far as it goes.
+ * `detcd dump-db` prints a bbolt file from detcd or etcd: its meta pages, page counts and buckets, or one
+ * bucket's key-value pairs. It reads as much of a damaged file as it can.
  */
 import { statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -25,17 +25,17 @@ import { type BucketReader, Pages } from '../../core/storage/backend/tree.ts';
 import { decodeKeyValue, decodeRevision } from '../../core/store/mvcc/revision.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
-import { wordsOf } from '../data_directory/entry_text.ts';
+import { messageFormatOf } from '../data_directory/entry_text.ts';
 import { grouped, plural, type Style, styleFor } from '../../sim/api/format.ts';
-import { exitCodes, noteOpened } from '../../sim/api/errors.ts';
+import { exitCodes, recordOpenedPath } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import {
   base64,
-  fieldWords,
+  formatFields,
   hexBytes,
   hexId,
   jsonText,
-  type MessageWords,
+  type MessageFormat,
   quoted,
 } from '../data_directory/readable.ts';
 
@@ -52,7 +52,7 @@ export function defineDumpDb(command: CliCommand): void {
     .arguments('<FILE> [BUCKET]')
     .option('--limit <N>', 'print N pairs at most', integer(0))
     .json('print the result as JSON, with keys and values in base64')
-    .exitCodes('0 the file is whole, 1 it is damaged, 2 a mistake on the command line')
+    .exitCodes('0 the file is intact, 1 it is damaged, 2 a usage error')
     .runs(dumpDatabase);
 }
 
@@ -66,7 +66,7 @@ function dumpDatabase(
   const dump = dumpDb(file);
   const json = flags.json === true;
   const style = styleFor(process.stdout);
-  const exitCode = dump.damage === null ? exitCodes.passed : exitCodes.violation;
+  const exitCode = dump.damage === null ? exitCodes.passed : exitCodes.failed;
   if (bucket === undefined || dump.pages === null) {
     if (json) printJson(dbJson(dump));
     else print(dbText(dump, style));
@@ -87,13 +87,13 @@ function bucketSize({ buckets }: DbDump, wanted: string, path: string): number {
   throw new UsageError(`detcd ${commandName}: ${path} has no bucket "${wanted}". ${has}`);
 }
 
-/** Where the database is in a data directory, its `member`, or its `member/snap`. */
+/** The database's path relative to a data directory, its `member` or its `member/snap`. */
 const places = ['member/snap/db', 'snap/db', 'db'] as const;
 
 function readFile(path: string): Uint8Array {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw new UsageError(`detcd ${commandName}: ${path}: no such file or directory.`);
-  noteOpened(path);
+  recordOpenedPath(path);
   const isDirectory = found.isDirectory();
   const disk = new ReadOnlyDisk(isDirectory ? path : dirname(path));
   const inside = isDirectory ? places.find((place) => disk.sizeBytes(place) >= 0) : basename(path);
@@ -110,9 +110,9 @@ function readFile(path: string): Uint8Array {
   }
 }
 
-// --- in words
+// --- Formatting
 
-/** What a person reads of a database file. */
+/** Formats the dump for the terminal. */
 function dbText(dump: DbDump, style: Style): string {
   const { fileBytes, metas, pages, buckets, damage } = dump;
   const out = [style(`a database of ${plural(fileBytes, 'byte')}`, 'bold'), '', 'meta pages'];
@@ -131,7 +131,7 @@ function dbText(dump: DbDump, style: Style): string {
     out.push('', style('DAMAGED', 'red'), `  ${damage}`);
     if (dump.otherStateWhole) {
       out.push(
-        '  The state before, which the other meta page names, is whole: a crash during a commit can leave this.',
+        '  The previous state, in the other meta page, is intact. A crash during a commit can cause this.',
       );
     }
   }
@@ -146,19 +146,19 @@ function metaText({ meta, current }: DumpedMeta): string {
   if (meta === null) return 'no valid meta page';
   const { txid, root, freelist, highWater, pageBytes } = meta;
   const list = freelist === null ? 'not stored' : `in page ${freelist}`;
-  const standing = current ? ', current' : '';
-  return `transaction ${txid}${standing}: root in page ${root}, free list ${list}, ${plural(highWater, 'page')} of ${grouped(pageBytes)} bytes`;
+  const suffix = current ? ', current' : '';
+  return `transaction ${txid}${suffix}: root in page ${root}, free list ${list}, ${plural(highWater, 'page')} of ${grouped(pageBytes)} bytes`;
 }
 
-/** One bucket's pairs, a line each. */
+/** Formats a bucket's pairs, one per line. */
 function pairsText(bucket: string, pairs: readonly DumpedPair[], total: number, style: Style): string {
-  const lines = pairs.map((pair) => pairWords(bucket, pair));
+  const lines = pairs.map((pair) => formatPair(bucket, pair));
   const more = total - pairs.length;
   if (more > 0) lines.push(style(`and ${plural(more, 'more key')}`, 'dim'));
   return lines.length === 0 ? '(no keys)' : lines.join('\n');
 }
 
-/** The same for programs. */
+/** Converts the dump for --json. */
 function dbJson(dump: DbDump): unknown {
   return { ...dump, buckets: dump.buckets.map((bucket) => ({ ...bucket, name: plainName(bucket.name) })) };
 }
@@ -168,45 +168,45 @@ function pairsJson(bucket: string, pairs: readonly DumpedPair[], total: number):
     bucket,
     total,
     pairs: pairs.map((pair) => {
-      return { text: pairWords(bucket, pair), key: base64(pair.key), value: base64(pair.value) };
+      return { text: formatPair(bucket, pair), key: base64(pair.key), value: base64(pair.value) };
     }),
   };
 }
 
-type PairWords = (key: Uint8Array, value: Uint8Array) => string;
+type PairFormatter = (key: Uint8Array, value: Uint8Array) => string;
 
-const lease: MessageWords = { 1: ['id', 'id'], 2: ['ttl', 'number'], 3: ['remaining_ttl', 'number'] };
+const lease: MessageFormat = { 1: ['id', 'id'], 2: ['ttl', 'number'], 3: ['remaining_ttl', 'number'] };
 /** authpb.User and Role. */
-const user: MessageWords = {
+const user: MessageFormat = {
   1: ['name', 'text'],
   2: ['password_hash', 'secret'],
   3: ['role', 'text'],
   4: ['options', { 1: ['no_password', 'flag'] }],
 };
-const role: MessageWords = { 1: ['name', 'text'], 2: ['permission', wordsOf(permission)] };
-const alarm = wordsOf(alarmMember);
+const role: MessageFormat = { 1: ['name', 'text'], 2: ['permission', messageFormatOf(permission)] };
+const alarm = messageFormatOf(alarmMember);
 
-/** How the pairs of etcd's buckets read. */
-const wordsOfBucket: Readonly<Record<string, PairWords>> = {
+/** The formatter for each of etcd's buckets. */
+const bucketFormatters: Readonly<Record<string, PairFormatter>> = {
   key: revisionPair,
   meta: metaPair,
-  lease: (key, value) => `${hexBytes(key)}: ${fieldWords(new ProtobufReader(value), lease)}`,
+  lease: (key, value) => `${hexBytes(key)}: ${formatFields(new ProtobufReader(value), lease)}`,
   auth: authPair,
-  authUsers: (key, value) => `${quoted(key)}: ${fieldWords(new ProtobufReader(value), user)}`,
-  authRoles: (key, value) => `${quoted(key)}: ${fieldWords(new ProtobufReader(value), role)}`,
-  alarm: (key) => fieldWords(new ProtobufReader(key), alarm),
+  authUsers: (key, value) => `${quoted(key)}: ${formatFields(new ProtobufReader(value), user)}`,
+  authRoles: (key, value) => `${quoted(key)}: ${formatFields(new ProtobufReader(value), role)}`,
+  alarm: (key) => formatFields(new ProtobufReader(key), alarm),
   cluster: (key, value) => `${plainKey(key)}: ${quoted(value)}`,
   members: (key, value) => `${plainKey(key)}: ${jsonText(value, jsonBytesMax)}`,
   members_removed: (key, value) => `${plainKey(key)}: ${quoted(value)}`,
 };
 const jsonBytesMax = 1024;
 
-/** One pair in words; what its bucket should not hold is shown as bytes. Never throws. */
-function pairWords(bucket: string, pair: DumpedPair): string {
+/** Formats one pair. Falls back to raw bytes if it is not valid for its bucket. */
+function formatPair(bucket: string, pair: DumpedPair): string {
   const { key, value, isBucket } = pair;
   if (isBucket) return `${quoted(key)}: a bucket`;
   try {
-    return (wordsOfBucket[bucket] ?? rawPair)(key, value);
+    return (bucketFormatters[bucket] ?? rawPair)(key, value);
   } catch (error) {
     if (!(error instanceof ProtobufError || error instanceof RangeError)) throw error;
     return rawPair(key, value);
@@ -239,7 +239,7 @@ function revisionPair(key: Uint8Array, value: Uint8Array): string {
 const uint64Bytes = 8;
 
 function bigEndian(bytes: Uint8Array): string {
-  if (bytes.length !== uint64Bytes) throw new RangeError('no 64-bit number');
+  if (bytes.length !== uint64Bytes) throw new RangeError('expected a 64-bit number');
   return new DataView(bytes.buffer, bytes.byteOffset, uint64Bytes).getBigUint64(0).toString();
 }
 
@@ -262,7 +262,7 @@ function authPair(key: Uint8Array, value: Uint8Array): string {
 // --- reading the file
 
 interface DumpedMeta {
-  /** Null: no meta page, or its checksum is wrong. */
+  /** Null if the page is not a meta page or its checksum is wrong. */
   readonly meta: Meta | null;
   readonly current: boolean;
 }
@@ -294,19 +294,19 @@ interface DumpedPair {
 interface DbDump {
   readonly fileBytes: number;
   readonly metas: readonly [DumpedMeta, DumpedMeta];
-  /** Null if the tree can't be trusted. */
+  /** Null if the tree is corrupt. */
   readonly pages: PageCounts | null;
   readonly buckets: readonly DumpedBucket[];
-  /** What is wrong; null for a whole file. The pages and buckets may be readable all the same. */
+  /** The problem, or null if the file is intact. The pages and buckets may still be readable. */
   readonly damage: string | null;
-  /** Whether the state that the other meta page names is whole. Only said of a damaged file. */
+  /** Whether the state in the other meta page is intact. Set only for a damaged file. */
   readonly otherStateWhole: boolean;
 }
 
-/** Where the second meta page is if no meta says it. */
+/** The page size to assume if no meta page is valid. */
 const usualPageBytes = 4096;
 
-/** Reads a database file as far as it can be trusted. Never throws for what is in the file. */
+/** Reads as much of a database file as is valid. Reports corruption in the result instead of throwing. */
 function dumpDb(file: Uint8Array): DbDump {
   const current = attempt(() => newestMeta(file));
   const pageBytes = current.value?.pageBytes ?? usualPageBytes;
@@ -328,7 +328,7 @@ function dumpDb(file: Uint8Array): DbDump {
   return { ...head, pages: null, buckets: [], damage: read.error, otherStateWhole };
 }
 
-/** A file that opens with one meta page alone: whether the other's state was newer can't be told. */
+/** Reports an invalid meta page. The file still opens, but the lost page may have been the newer one. */
 function metaDamage(metas: readonly (Meta | null)[]): string | null {
   const slot = metas.indexOf(null);
   return slot < 0
@@ -395,7 +395,7 @@ function countKeys(bucket: BucketReader): Omit<DumpedBucket, 'name'> {
   return { keys, keyBytes, valueBytes, sequence: bucket.sequence };
 }
 
-/** A bucket's pairs in the order of their keys; null if there is no such bucket. Throws BackendError. */
+/** Returns a bucket's pairs in key order, or null if there is no such bucket. Throws BackendError. */
 function dumpPairs(file: Uint8Array, bucketName: string, limit: number): readonly DumpedPair[] | null {
   const bucket = readDatabase(file).root.bucket(fromText(bucketName));
   if (bucket === undefined) return null;

@@ -1,6 +1,4 @@
-/**
- * `detcd dump-logs`: a member's write-ahead log and its snapshots in words, entry by entry.
- */
+/** `detcd dump-logs` prints a member's write-ahead log, entry by entry, and its snapshots. */
 import { DiskError } from '../../core/ports.ts';
 import { WalError } from '../../core/storage/wal/record.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
@@ -14,7 +12,7 @@ import {
   findMember,
   type WalDump,
 } from '../data_directory/member_files.ts';
-import { entryWords } from '../data_directory/entry_text.ts';
+import { describeEntry } from '../data_directory/entry_text.ts';
 import { grouped, plural, type Style, styleFor } from '../../sim/api/format.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -35,8 +33,7 @@ export function defineDumpLogs(command: CliCommand): void {
     .option('--limit <N>', 'print N entries at most', integer(0))
     .json("print the result as JSON, with the entries' data in base64")
     .exitCodes(
-      `0 the log and its snapshots are whole, 1 they are damaged (a torn tail counts), 2 a mistake on the
-      command line`,
+      `0 the log and its snapshots are intact, 1 they are damaged (a torn tail counts), 2 a usage error`,
     )
     .runs(dumpLogs);
 }
@@ -54,7 +51,7 @@ function dumpLogs(path: string, flags: JsonFlags & Partial<Selection>): number {
   if (flags.json === true) printJson(logsJson(dump));
   else print(logsText(dump, styleFor(process.stdout)));
   const whole = wal.damage === null && snaps.every(({ status }) => status !== 'damaged');
-  return whole ? exitCodes.passed : exitCodes.violation;
+  return whole ? exitCodes.passed : exitCodes.failed;
 }
 
 function read<Result>(work: () => Result): Result {
@@ -78,7 +75,7 @@ interface LogsDump {
   readonly selection: Selection;
 }
 
-/** What a person reads of a log. */
+/** Formats the dump for the terminal. */
 export function logsText(dump: LogsDump, style: Style): string {
   const { wal, snaps } = dump;
   const { term, vote, commit } = wal.hardState;
@@ -106,11 +103,11 @@ export function logsText(dump: LogsDump, style: Style): string {
 
 function segmentLine({ name, sizeBytes, records, logBytes, status }: DumpedSegment): string {
   const size = `  ${name}  ${plural(sizeBytes, 'byte')}`;
-  if (status === 'skipped') return `${size}, not read: what stands before it is missing or damaged`;
+  if (status === 'skipped') return `${size}, not read: a neighbouring segment is missing or damaged`;
   return `${size}, of which ${grouped(logBytes)} hold ${plural(records, 'record')}`;
 }
 
-/** The entries that were asked for. */
+/** Applies --from and --limit. */
 function selected({ wal, selection }: LogsDump): {
   readonly shown: readonly DumpedEntry[];
   readonly more: number;
@@ -130,14 +127,14 @@ function entryLines(dump: LogsDump, style: Style): string[] {
   const width = Math.max(5, String(longest).length);
   if (shown.length > 0) out.push(style(`  ${'index'.padStart(width)}  term  what`, 'dim'));
   for (const { entry, replaced } of shown) {
-    const { kind, text } = entryWords(entry);
-    const words = kind === 'request' ? text : `${kind}: ${text}`;
+    const { kind, text } = describeEntry(entry);
+    const description = kind === 'request' ? text : `${kind}: ${text}`;
     const open = replaced
       ? '  (replaced below)'
       : entry.index > hardState.commit
         ? '  (not known committed)'
         : '';
-    const line = `  ${String(entry.index).padStart(width)}  ${String(entry.term).padStart(4)}  ${words}${open}`;
+    const line = `  ${String(entry.index).padStart(width)}  ${String(entry.term).padStart(4)}  ${description}${open}`;
     out.push(replaced ? style(line, 'dim') : line);
   }
   if (more > 0) out.push(style(`  and ${plural(more, 'more entry', 'more entries')}`, 'dim'));
@@ -149,12 +146,12 @@ function damageLines({ damage }: WalDump, style: Style): string[] {
   const { file, offsetBytes, text, verdict } = damage;
   const consequence =
     verdict === 'repairable'
-      ? 'A crash can leave this where nothing had been synced yet: opening the log repairs it.'
-      : 'No crash leaves this: opening the log fails. What stands before it is shown above.';
+      ? 'A crash can cause this in unsynced data. Opening the log repairs it.'
+      : 'A crash cannot cause this, and opening the log fails. The entries before it are shown above.';
   return [style(`DAMAGED  ${file} at byte ${grouped(offsetBytes)}`, 'red'), `  ${text}`, `  ${consequence}`];
 }
 
-/** The same for programs. Data is base64; ids are hexadecimal, as etcd prints them. */
+/** Converts the dump for --json. Data is base64, and ids are hexadecimal as in etcd. */
 function logsJson(dump: LogsDump): unknown {
   const { wal, snaps } = dump;
   const { shown, more } = selected(dump);
@@ -167,7 +164,7 @@ function logsJson(dump: LogsDump): unknown {
     hardState: { ...wal.hardState, vote: hexId(wal.hardState.vote) },
     entries: shown.map(({ entry, replaced }) => {
       const { index, term, type, data } = entry;
-      return { index, term, type, replaced, ...entryWords(entry), data: base64(data) };
+      return { index, term, type, replaced, ...describeEntry(entry), data: base64(data) };
     }),
     entriesNotShown: more,
     damage: wal.damage,

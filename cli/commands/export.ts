@@ -1,5 +1,6 @@
 /**
- * `detcd export`: a simulated member's directory as it was at a virtual time. A real etcd can start from it.
+ * `detcd export` writes a simulated member's data directory as of a virtual time. A real etcd can start from
+ * it.
  */
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ import { RandomStream } from '../../sim/world/random.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { parseTimeNs, type TraceFlags, traceOptions } from '../shared/flags.ts';
-import { requestOf } from '../shared/which_run.ts';
+import { requestOf } from '../shared/run_selection.ts';
 import { plural, seconds, styleFor } from '../../sim/api/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
 import { exitCodes, failureReason } from '../../sim/api/errors.ts';
@@ -35,12 +36,10 @@ interface ExportFlags extends TraceFlags {
 export function defineExport(command: CliCommand): void {
   command
     .explain(
-      `RUN is a trace that \`detcd run\` wrote. It is run again up to TIME, and what the member's disk
-      would then hold after a power loss is written to DIR, which must be empty or missing. A real etcd
-      can be started on it.`,
+      "Replays the trace RUN up to TIME, then writes the member's disk, as a power loss would leave it, to DIR.\nDIR must be empty or missing. A real etcd can start from it.",
     )
     .arguments('<RUN> <DIR>')
-    .requiredOption('--member <nN>', 'whose disk, such as n2')
+    .requiredOption('--member <nN>', 'the member to export, such as n2')
     .requiredOption(
       '--at <TIME>',
       'a virtual time such as 12.5s or 800ms, or end (after the final reads)',
@@ -57,8 +56,7 @@ export function defineExport(command: CliCommand): void {
     .addOptions(traceOptions())
     .json()
     .exitCodes(
-      `0 written, 1 this build does not repeat the recorded run, or the member can't end cleanly, 2 a
-      mistake on the command line`,
+      "0 written, 1 this build does not reproduce the recorded run or the member can't stop cleanly,\n2 a usage error",
     )
     .runs(exportMember);
 }
@@ -71,12 +69,12 @@ function exportMember(runPath: string, directory: string, flags: ExportFlags): n
   const run = openRun(requestOf(recorded.info, runPath, imports, flags.scenario));
   const member = memberNumber(flags.member, clusterOf(run).members.length);
   advance(run, flags.at, recorded);
-  if (!repeats(run, recorded, runPath)) return exitCodes.violation;
+  if (!matchesRecording(run, recorded, runPath)) return exitCodes.failed;
   const { world, processes } = clusterOf(run);
   const atNs = world.scheduler.nowNs;
   const process = processes[member - 1] as (typeof processes)[number];
   const wasUp = process.isUp;
-  if (mode === 'clean' && wasUp && !endsCleanly(run, member)) return exitCodes.violation;
+  if (mode === 'clean' && wasUp && !stopCleanly(run, member)) return exitCodes.failed;
   const random = new RandomStream(`export/${recorded.info.digest}/n${member}/${atNs}`);
   const image = imageAfterCrash(process.disk, mode === 'clean' ? 'keep' : mode, random);
   run.dispose();
@@ -103,12 +101,12 @@ function advance(run: Run, at: number | 'end', { info }: RunFile): void {
   }
   const reached = run.runUntil(at);
   if (reached < at) {
-    const after = `What follows, to ${seconds(info.summary.virtualNs)}, is healing and the last reads: --at end is after it.`;
-    throw new UsageError(`--at: the run's load ended at ${seconds(reached)}. ${after}`);
+    const after = `The rest, up to ${seconds(info.summary.virtualNs)}, is the recovery phase and the final reads: use --at end to export after it.`;
+    throw new UsageError(`--at: the run's workload ended at ${seconds(reached)}. ${after}`);
   }
 }
 
-function repeats({ trace }: Run, recorded: RunFile, path: string): boolean {
+function matchesRecording({ trace }: Run, recorded: RunFile, path: string): boolean {
   const same = firstDifference(recorded.trace, trace);
   if (same === trace.length) return true;
   const builds =
@@ -116,7 +114,7 @@ function repeats({ trace }: Run, recorded: RunFile, path: string): boolean {
       ? ''
       : ` It was recorded by build ${recorded.info.build}; this is ${version}.`;
   printError(
-    `detcd ${name}: ${path}: running it again gives another run from event ${same} on; nothing was written.${builds}\n`,
+    `detcd ${name}: ${path}: the replay diverges from the recorded run at event ${same}; nothing was written.${builds}\n`,
   );
   return false;
 }
@@ -136,10 +134,10 @@ export function terminateMember(run: Run, number: number): boolean {
   return member.stopped;
 }
 
-function endsCleanly(run: Run, member: number): boolean {
+function stopCleanly(run: Run, member: number): boolean {
   if (terminateMember(run, member)) return true;
   printError(
-    `detcd ${name}: n${member} can't end cleanly, its disk fails or completes nothing; nothing was written. --crash MODE works.\n`,
+    `detcd ${name}: n${member} can't stop cleanly because its disk is failing or stalled; nothing was written. Use --crash MODE instead.\n`,
   );
   return false;
 }
@@ -148,7 +146,7 @@ interface Exported {
   readonly member: number;
   readonly mode: ImageMode;
   readonly atNs: number;
-  /** False: the member was down, so its disk is as its last crash had left it. */
+  /** If false, the member was down and its disk is as its last crash left it. */
   readonly wasUp: boolean;
   readonly directory: string;
   readonly image: DiskImage;
@@ -159,17 +157,17 @@ function asJson({ member, mode, atNs, wasUp, directory, image }: Exported): unkn
   return { member: `n${member}`, mode, atNs, wasUp, directory, files };
 }
 
-const modeWords: Readonly<Record<ImageMode, string>> = {
-  keep: 'as a power loss leaves it that keeps what was written',
-  drop: 'as a power loss leaves it that drops what was not synced',
-  tear: 'as a power loss leaves it that tears what was not synced',
-  clean: 'as a clean stop leaves it',
+const modeDescriptions: Readonly<Record<ImageMode, string>> = {
+  keep: 'after a power loss that keeps unsynced writes',
+  drop: 'after a power loss that drops unsynced writes',
+  tear: 'after a power loss that tears unsynced writes',
+  clean: 'after a clean stop',
 };
 
 function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, { info }: RunFile): void {
   const style = styleFor(process.stdout);
   const when = `${info.scenario} seed ${info.seed} at ${seconds(atNs)}`;
-  print(`${style(`n${member} of ${when}`, 'bold')}, ${modeWords[mode]}${wasUp ? '' : ' (it was down)'}`);
+  print(`${style(`n${member} of ${when}`, 'bold')}, ${modeDescriptions[mode]}${wasUp ? '' : ' (it was down)'}`);
   const width = Math.max(0, ...image.files.map(({ path }) => path.length));
   for (const { path, bytes } of image.files)
     print(`  ${path.padEnd(width)}  ${plural(bytes.length, 'byte')}`);
@@ -177,17 +175,17 @@ function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, 
   print('');
   print(`  wrote       ${plural(image.files.length, 'file')} to ${directory}`);
   print(`  look at it  npx detcd dump-logs ${directory}`);
-  // Without a database there is nothing that a real etcd could go on from.
+  // etcd cannot start without a database.
   if (image.files.some(({ path }) => path === 'member/snap/db')) {
     print(`  start it    etcd --data-dir ${directory} --force-new-cluster`);
   }
 }
 
-/** Only its owner may read a member's directory: etcd refuses others. */
+/** etcd requires that only the owner can access a data directory. */
 const directoryMode = 0o700;
 const fileMode = 0o600;
 
-/** Throws UsageError unless the directory is missing or empty: nothing is ever mixed with or written over what is there. */
+/** Throws UsageError unless the directory is missing or empty, so that existing files are never touched. */
 function mustBeFree(directory: string): void {
   if (!existsSync(directory)) return;
   if (!statSync(directory).isDirectory())
@@ -197,7 +195,7 @@ function mustBeFree(directory: string): void {
   }
 }
 
-/** Writes every directory and file of the image below a directory, which is made. */
+/** Creates `directory` and writes the image into it. */
 export function writeImage(directory: string, image: DiskImage): void {
   try {
     mkdirSync(directory, { recursive: true, mode: directoryMode });

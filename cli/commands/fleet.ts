@@ -1,4 +1,7 @@
-/** `detcd fleet`: swarms around the clock on many machines, over Postgres. Here are its words; cli/fleet/queue.ts says how it works. */
+/**
+ * Defines `detcd fleet`, which runs seeds continuously on many machines that share a Postgres.
+ * cli/fleet/queue.ts explains the scheduling.
+ */
 import { once, setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
@@ -16,7 +19,7 @@ import {
   type RunFlags,
   runOptions,
 } from '../shared/flags.ts';
-import { ownFolder, Workshop } from '../fleet/builds.ts';
+import { ownFolder, BuildWorkspace } from '../fleet/builds.ts';
 import { Database } from '../fleet/database.ts';
 import { stop, submit } from '../fleet/queue.ts';
 import {
@@ -34,13 +37,13 @@ import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { namesFile } from '../../sim/api/scenario_file.ts';
 
-/** What a subcommand has until it ends. */
+/** The arguments and resources of one subcommand. */
 interface Session {
   readonly args: readonly string[];
   readonly flags: FleetFlags;
-  readonly workshop: Workshop;
+  readonly workspace: BuildWorkspace;
   open(creates: boolean): Promise<Database>;
-  /** From now on SIGINT and SIGTERM end it in order. */
+  /** Installs SIGINT and SIGTERM handlers and returns a signal that they abort. */
   interruption(): AbortSignal;
 }
 
@@ -70,25 +73,24 @@ interface FleetFlags extends RunFlags {
 export function defineFleet(command: CliCommand): void {
   command
     .explain(
-      `Seeds around the clock, on as many machines as there are: each seed counts once, each failure is
-      told once (docs/how-to/fleet.md).`,
+      'Runs seeds continuously on any number of machines. Each seed is counted once and each failure is\nreported once (docs/how-to/fleet.md).',
     )
     .option(
       '--db <URL|FOLDER>',
-      'a Postgres, or a folder for one machine (default: DETCD_DB, else runs/fleet)',
+      'a Postgres URL, or a folder for one machine (default: DETCD_DB, else runs/fleet)',
     )
-    .option('--fleet <NAME>', 'which fleet of that database (default: DETCD_FLEET, else main)')
+    .option('--fleet <NAME>', "the fleet's name in that database (default: DETCD_FLEET, else main)")
     .json()
     .withSubcommands()
     .exitCodes(
-      '0 done; 1 from report: a failure is open; 2 a mistake on the command line, or the database refuses',
+      '0 done; 1 from report: a failure is open; 2 a usage or database error',
     );
   const add = (usage: string, description: string, handler: Handler): CliCommand => {
     const subcommand = command.command(usage).description(description);
     return subcommand.runs(() => runSession(handler, subcommand.args, subcommand.optsWithGlobals()));
   };
   add('submit [SCENARIOS...]', 'start a campaign of catalogue scenarios or scenario files', submitCampaign)
-    .option('--seeds <N>', 'runs of all scenarios together, as in `detcd swarm`', integer(1, 1e12))
+    .option('--seeds <N>', 'total runs across all scenarios, as in `detcd swarm`', integer(1, 1e12))
     .option('--from <S>', 'the first seed', integer(0, 1e15))
     .option('--forever', 'run untried seeds until the same campaign is submitted for a newer build')
     .option(
@@ -105,8 +107,8 @@ export function defineFleet(command: CliCommand): void {
   add('work', 'run jobs', work)
     .option('--jobs <J>', "jobs at a time (default: the machine's cores)", integer(1, 1024))
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')
-    .option('--name <NAME>', 'of this machine in reports (default: its host name)')
-    .option('--webhook <URL>', 'gets a POST for each new failure (default: DETCD_WEBHOOK)')
+    .option('--name <NAME>', "this machine's name in reports (default: its host name)")
+    .option('--webhook <URL>', 'POST each new failure to this URL (default: DETCD_WEBHOOK)')
     .option('--shrink <T>', 'wall time for shrinking a failure (default: 1m)', parseDurationMs)
     .addOptions(dashboardOptions());
   add('status', 'show the progress of the campaigns', showStatus);
@@ -131,7 +133,7 @@ async function runSession(run: Handler, args: readonly string[], flags: FleetFla
   // Do not echo the argument: it may contain the database's password.
   if (args.some((word) => word.includes('://')))
     throw new UsageError('detcd fleet: got a URL as an argument; a database is named by --db.');
-  const [workshop, ending] = [new Workshop(), new AbortController()];
+  const [workspace, ending] = [new BuildWorkspace(), new AbortController()];
   let db: Database | undefined;
   const open = async (creates: boolean) =>
     (db = await Database.open({
@@ -145,10 +147,10 @@ async function runSession(run: Handler, args: readonly string[], flags: FleetFla
     return ending.signal;
   };
   try {
-    return (await run({ args, flags, workshop, open, interruption })) ?? exitCodes.passed;
+    return (await run({ args, flags, workspace, open, interruption })) ?? exitCodes.passed;
   } finally {
     ending.abort();
-    await Promise.all([db?.close(), workshop.close()]);
+    await Promise.all([db?.close(), workspace.close()]);
   }
 }
 
@@ -157,7 +159,7 @@ const setting = (flags: FleetFlags, flag: 'db' | 'fleet' | 'webhook') =>
 const addressOf = (flags: FleetFlags): string => setting(flags, 'db') ?? join('runs', 'fleet');
 
 async function submitCampaign(session: Session): Promise<void> {
-  const { flags, workshop } = session;
+  const { flags, workspace } = session;
   const { seeds = null, from = null, batch: batchMs = 60_000, include = [] } = flags;
   if ((seeds === null) !== (flags.forever === true))
     throw new UsageError('detcd fleet submit: expected either --seeds N or --forever.');
@@ -165,20 +167,20 @@ async function submitCampaign(session: Session): Promise<void> {
   const home = file === undefined ? ownFolder : packageOf(resolve(file));
   if (flags.build === undefined && !existsSync(join(home, 'package.json')))
     throw new UsageError(
-      `${file}: workers get it with its package, and it has none: run \`npm init -y\` beside it.`,
+      `${file}: a scenario file must be part of an npm package: run \`npm init -y\` in its directory.`,
     );
   const named = session.args.map((word) =>
     namesFile(word) ? `./${relative(home, word).replaceAll('\\', '/')}` : word,
   );
-  const packed = await workshop.pack(flags.build ?? home, include);
+  const packed = await workspace.pack(flags.build ?? home, include);
   if (flags.json !== true) print(formatUpload(packed));
-  const unpacked = await workshop.unpack(packed);
+  const unpacked = await workspace.unpack(packed);
   const all = await unpacked.scenariosFor([...named, ...runArguments(flags)]).catch((error: Error) => {
     throw new UsageError(`in the build ${packed.name}: ${error.message}`);
   });
   const { name = '', mutants = null } = unpacked.manifest;
   if (mutants !== null && seeds === null)
-    throw new UsageError('--forever: mutants need --seeds N, the runs in which each may be found.');
+    throw new UsageError('--forever: mutants need --seeds N, the number of runs per mutant.');
   const scenarios = named.length > 0 ? named : all;
   const campaign = await submit(await session.open(true), {
     build: { ...packed, package: name },
@@ -213,11 +215,11 @@ function parseAllowedHosts(flags: FleetFlags): string[] {
   return names;
 }
 
-/** False if nobody asked for it. */
+/** Starts the dashboard if --listen was given, and returns whether it did. */
 async function listen(db: Database, session: Session): Promise<boolean> {
-  const asked = session.flags.listen;
-  if (asked === undefined) return false;
-  const server = await serveReport(db, asked, parseAllowedHosts(session.flags));
+  const listenAddress = session.flags.listen;
+  if (listenAddress === undefined) return false;
+  const server = await serveReport(db, listenAddress, parseAllowedHosts(session.flags));
   session.interruption().addEventListener('abort', () => server.close().closeAllConnections());
   const { address, port } = server.address() as AddressInfo;
   print(`dashboard: http://${address}:${port}/`);
@@ -225,7 +227,7 @@ async function listen(db: Database, session: Session): Promise<boolean> {
 }
 
 async function work(session: Session): Promise<void> {
-  const { flags, workshop } = session;
+  const { flags, workspace } = session;
   const isShared = addressOf(flags).includes('://');
   const settings = {
     machine: flags.name ?? hostname(),
@@ -239,8 +241,8 @@ async function work(session: Session): Promise<void> {
   const untilDone = !((await listen(db, session)) || isShared) || flags.untilDone === true;
   const signal = session.interruption();
   print(`${settings.machine} works for the fleet ${db.name}, ${plural(settings.jobs, 'job')} at a time`);
-  await new FleetWorker(db, workshop, { ...settings, untilDone, signal, log: print }).work();
-  if (!signal.aborted) print('nothing is left: `detcd fleet report` tells what was found');
+  await new FleetWorker(db, workspace, { ...settings, untilDone, signal, log: print }).work();
+  if (!signal.aborted) print('no jobs are left: `detcd fleet report` shows the results');
 }
 
 async function showStatus(session: Session): Promise<void> {
@@ -264,7 +266,7 @@ async function showReport(session: Session): Promise<number | void> {
     ...(out === undefined ? [] : ['', `dashboard: serve ${out}, and open ${dashboardPath}`]),
   ];
   print(flags.json === true ? JSON.stringify(report) : lines.join('\n'));
-  return report.failures.some(({ closedBy }) => closedBy === null) ? exitCodes.violation : exitCodes.passed;
+  return report.failures.some(({ closedBy }) => closedBy === null) ? exitCodes.failed : exitCodes.passed;
 }
 
 async function stopCampaign(session: Session): Promise<void> {
@@ -275,7 +277,7 @@ async function stopCampaign(session: Session): Promise<void> {
   print(`campaign ${id} is stopped`);
 }
 
-/** For one that no build can close, because its scenario is gone. */
+/** Closes a failure manually, for example because its scenario was removed and no build can recheck it. */
 async function closeFailure(session: Session): Promise<void> {
   const [id = ''] = session.args;
   const closed = await (

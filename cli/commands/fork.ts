@@ -1,8 +1,8 @@
-/** `detcd fork`: a run that is as it was until a virtual time, and goes on otherwise from there. */
+/** `detcd fork`: replays a run up to a virtual time, and continues it with different faults. */
 import { failpointSites } from '../../core/server/config.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import { type Fork, ForkError, forkRun, type Rest } from '../../sim/search/timeline.ts';
+import { type Fork, ForkError, forkRun, type ForkContinuation } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
@@ -17,27 +17,26 @@ import {
   runOptions,
   saveRun,
   type TraceFlags,
-  traceOptions,
-} from '../shared/flags.ts';
-import { namesGiven, runMeant } from '../shared/which_run.ts';
+  traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+import { userPaths, resolveRun } from '../shared/run_selection.ts';
 import { grouped, seconds, styleFor } from '../../sim/api/format.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
+import { runExitCode } from '../../sim/api/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { type Named, replayingLine } from '../../sim/api/command_lines.ts';
-import { report } from '../shared/run_report.ts';
-import { eventWords, interventionWords } from '../../sim/api/run_files.ts';
+import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
+import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
+import { formatEvent, formatScheduledFault } from '../../sim/api/run_files.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 import { layoutOf } from '../../sim/run/layout.ts';
 
-const rests: readonly Rest[] = ['recorded', 'nothing', 'nemesis'];
+const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 
 const example = `'{"kind":"crash","member":2,"mode":"drop"}'`;
 
-interface ForkFlags extends RunFlags, TraceFlags, OutputFlags {
+interface ForkFlags extends RunFlags, TraceFlags, OutputFlags, VerboseFlags {
   readonly at: { readonly text: string; readonly ns: number };
   readonly inject?: readonly string[];
-  readonly rest: Rest;
+  readonly rest: ForkContinuation;
   readonly name?: string;
 }
 
@@ -45,40 +44,38 @@ interface ForkFlags extends RunFlags, TraceFlags, OutputFlags {
 export function defineFork(command: CliCommand): void {
   command
     .explain(
-      `Goes on otherwise: until the time T everything is as it was, event by event, and from then on the
-      given faults happen, too. The result is an ordinary trace with its own list of faults, which
-      replays.`,
+      'Replays a run up to the virtual time T, and then injects the given faults. The result is an ordinary trace with its own fault schedule, which can be replayed.',
     )
     .argument('<RUN>', 'a trace file, or a scenario with the flags of `detcd run`')
     .requiredOption('--at <T>', 'virtual time of the fork, such as 12.5s or 800ms', parseForkTime)
     .option(
-      '--intervene <JSON>',
+      '--inject <JSON>',
       `a fault from docs/reference/faults.md, such as ${example}, at T or at its "atMs" (repeatable)`,
       repeated,
     )
     .addOption(
       new Option(
         '--rest <WHAT>',
-        "which other faults follow: the run's as they were, none, or what its nemesis now decides",
+        'which other faults follow T: the recorded ones, none, or new ones from the nemesis',
       )
         .choices(rests)
         .default('recorded'),
     )
     .option('--name <NAME>', 'names the fork (default: fork-T)', parseName)
-    .addOptions([...outputOptions('SCENARIO-SEED-NAME'), ...runOptions(), ...traceOptions()])
+    .addOptions([...outputOptions('SCENARIO-SEED-NAME'), ...runOptions(), ...traceOptions(), verboseOption()])
     .json()
-    .exitCodes('0 every guarantee held in the fork, 1 a violation was found, 2 a mistake on the command line')
+    .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
     .runs(runFork);
 }
 
 function runFork(run: string, flags: ForkFlags): number {
   const { at, rest, name = `fork-${at.text}`, inject = [] } = flags;
   const atNs = at.ns;
-  const request = runMeant('fork', run, flags);
-  const faultSchedule = interventionsOf(inject, request, atNs);
+  const request = resolveRun('fork', run, flags);
+  const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
   const file = forked(request, original.info, { atNs, rest, faultSchedule });
-  return finish(flags, namesGiven(run, flags), original, file, { atNs, name, given: faultSchedule });
+  return finish(flags, userPaths(run, flags), original, file, { atNs, name, given: faultSchedule });
 }
 
 function parseForkTime(text: string): ForkFlags['at'] {
@@ -92,50 +89,53 @@ function parseName(name: string): string {
   throw new UsageError(`expected letters, digits, '-', '_' and '.', got "${name}".`);
 }
 
-/** The faults that a person wrote, at times in ns. */
-function interventionsOf(
+/** Parses the values of `--inject`. A fault without `atMs` happens at `atNs`. Throws UsageError. */
+function parseFaults(
   texts: readonly string[],
   { scenario, members, clients }: RunRequest,
   atNs: number,
 ): readonly ScheduledFault[] {
   const list = texts.map((json) => {
-    const { atMs, ...given } = objectIn(json);
+    const { atMs, ...given } = parseObject(json);
     if (atMs === undefined) return { atNs, ...given };
     if (typeof atMs !== 'number' || !Number.isSafeInteger(Math.round(atMs * 1_000_000)))
-      throw new UsageError(`detcd fork: --intervene: expected atMs to be virtual milliseconds in ${json}.`);
+      throw new UsageError(`detcd fork: --inject: expected atMs to be virtual milliseconds in ${json}.`);
     return { ...given, atNs: Math.round(atMs * 1_000_000) };
   });
   let faultSchedule: readonly ScheduledFault[];
   try {
     faultSchedule = faultsOf(scenario).parseSchedule(list, layoutOf(scenario, { members, clients }).lanes);
   } catch (error) {
-    if (error instanceof UsageError) throw new UsageError(`detcd fork: --intervene: ${error.message}`);
+    if (error instanceof UsageError) throw new UsageError(`detcd fork: --inject: ${error.message}`);
     throw error;
   }
   checkSites(faultSchedule);
   return faultSchedule;
 }
 
-/** What made no sense when its time came was not recorded: the crash of a member that is down, a disk fault that the atlas refuses. */
+/**
+ * Returns the given faults that the run did not record because they did not apply, such as a crash of a
+ * member that is already down, or a disk fault that the fault atlas rejects.
+ */
 function withoutEffect(given: readonly ScheduledFault[], { faultSchedule }: RunInfo): readonly ScheduledFault[] {
-  // Whatever the order in which a person named the fields.
-  const shown = (each: ScheduledFault): string =>
+  // Sorted, so that the order in which the user wrote the fields does not matter.
+  const keyOf = (each: ScheduledFault): string =>
     JSON.stringify(Object.entries(each).toSorted(([a], [b]) => (a < b ? -1 : 1)));
-  const done = new Set(faultSchedule.map(shown));
-  return given.filter((each) => !done.has(shown(each)));
+  const done = new Set(faultSchedule.map(keyOf));
+  return given.filter((each) => !done.has(keyOf(each)));
 }
 
 function checkSites(faultSchedule: readonly ScheduledFault[]): void {
   for (const each of faultSchedule) {
     if (each.kind !== 'failpoint' || failpointSites.some((site) => site === each.site)) continue;
     const hint = hintFor(each.site, failpointSites, `Known: ${failpointSites.join(', ')}.`);
-    throw new UsageError(`detcd fork: --intervene: there is no failpoint "${each.site}". ${hint}`);
+    throw new UsageError(`detcd fork: --inject: there is no failpoint "${each.site}". ${hint}`);
   }
 }
 
-function objectIn(json: string): Readonly<Record<string, unknown>> {
+function parseObject(json: string): Readonly<Record<string, unknown>> {
   const refuse = (): never => {
-    throw new UsageError(`detcd fork: --intervene: expected JSON such as ${example}, got ${json}`);
+    throw new UsageError(`detcd fork: --inject: expected JSON such as ${example}, got ${json}`);
   };
   try {
     const value: unknown = JSON.parse(json);
@@ -149,7 +149,7 @@ function objectIn(json: string): Readonly<Record<string, unknown>> {
 }
 
 function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
-  // What the scenario's script did is recorded now; a run from a list has its list.
+  // The recorded schedule has the nemesis's faults, or the given schedule if the request had one.
   const recorded = original.faultSchedule;
   try {
     return forkRun(request, recorded, fork);
@@ -161,7 +161,7 @@ function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
 
 function finish(
   flags: ForkFlags,
-  named: Named,
+  named: CommandPaths,
   original: RunFile,
   file: RunFile,
   {
@@ -178,20 +178,14 @@ function finish(
   if (flags.json === true) {
     printJson({ fork: forkOf, firstDifference: same ? null : at, ...file.info, files: written });
   } else {
-    print(report(file.info, styleFor(process.stdout)));
-    print('');
-    print(`  fork        ${name}, at ${seconds(atNs)} of the run with digest ${original.info.digest}`);
-    print(
-      same
-        ? '  differs     nowhere: it is the same run'
-        : `  differs     from event ${grouped(at)} on: ${at < file.trace.length ? eventWords(file, at) : 'it ends there'}`,
-    );
-    for (const each of withoutEffect(given, file.info))
-      print(`  no effect   ${interventionWords(each, file.info)}`);
-    if (written !== null) {
-      print(`  trace       ${written.trace}`);
-      print(`  again       ${replayingLine(written.trace, file.info, named)}`);
-    }
+    const firstEvent = at < file.trace.length ? formatEvent(file, at) : 'the fork ends there';
+    const rows = [
+      formatRow('fork', `${name}, at ${seconds(atNs)} of the run with digest ${original.info.digest}`),
+      formatRow('differs', same ? 'nowhere: it is the same run' : `from event ${grouped(at)} on: ${firstEvent}`),
+      ...withoutEffect(given, file.info).map((each) => formatRow('no effect', formatScheduledFault(each, file.info))),
+    ];
+    const footer = formatFooter(written && replayCommand(written.trace, file.info, named), written);
+    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
   }
-  return verdict.passed ? exitCodes.passed : exitCodes.violation;
+  return runExitCode(verdict);
 }

@@ -1,5 +1,5 @@
 /**
- * `detcd import`: runs a scenario on members' directories, after a look whether each can be opened.
+ * `detcd import` checks that members can start from the given data directories, then runs a scenario on them.
  */
 import { fromText } from '../../core/base/bytes.ts';
 import { printError } from '../../core/serve/host/printing.ts';
@@ -8,8 +8,8 @@ import { keyRange } from '../../core/store/mvcc/revision.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { outputOptions, runOptions } from '../shared/flags.ts';
-import { scenarioRequest } from '../shared/which_run.ts';
+import { outputOptions, runOptions, verboseOption } from '../shared/flags.ts';
+import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped, plural, styleFor } from '../../sim/api/format.ts';
 import { firstDifference, type ImportedMember, readImports } from '../data_directory/import_directory.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
@@ -23,26 +23,22 @@ const commandName = 'import';
 export function defineImport(command: CliCommand): void {
   command
     .explain(
-      `Starts simulated members on data directories, says what was opened, then runs a scenario on them and
-      reports as \`detcd run\` does. One directory goes on alone, as with etcd's --force-new-cluster;
-      several must be those of all members of one cluster, which go on as they are. Nothing in them is
-      changed: the members work on copies.`,
+      "Starts simulated members from copies of data directories, runs a scenario on them and reports as\n\`detcd run\` does. A single directory runs as a one-member cluster, as with etcd's --force-new-cluster.\nSeveral directories must cover all members of one cluster. The directories are not modified.",
     )
     .argument('<DIR...>')
     .option(
       '--scenario <NAME>',
-      'what happens to the members; its clients use keys of their own',
+      'the scenario to run; its clients use their own keys',
       'calm-days',
     )
     .option(
       '--check',
       'only report what the directories hold, whether members can start, and whether they agree',
     )
-    .addOptions([...runOptions('members'), ...outputOptions('import-SCENARIO-SEED'), historyOption()])
+    .addOptions([...runOptions('members'), ...outputOptions('import-SCENARIO-SEED'), historyOption(), verboseOption()])
     .json()
     .exitCodes(
-      `0 every guarantee held (--check: members can start and agree), 1 a violation was found, or a member
-      can't start, 2 a mistake on the command line`,
+      "0 PASSED (with --check: the members can start and agree), 1 FAILED or a member can't start, 2 usage error, 3 INCONCLUSIVE",
     )
     .runs(importDirectories);
 }
@@ -55,20 +51,20 @@ function importDirectories(
   const chosen = scenarioRequest(scenario, flags);
   const imports = readImports(commandName, paths);
   const json = flags.json === true;
-  const fit = imports.every(({ examined }) => examined.faults.length === 0);
+  const fit = imports.every(({ inspection: examined }) => examined.faults.length === 0);
   if (flags.check === true || !fit) {
     if (json) printJson(imports.length === 1 ? asJson(imports[0] as ImportedMember) : imports.map(asJson));
     else imports.forEach(printFindings);
     const difference = fit ? firstDifference(imports) : null;
     if (difference !== null) printError(`detcd ${commandName}: the members do not agree: ${difference}.\n`);
-    return fit && difference === null ? exitCodes.passed : exitCodes.violation;
+    return fit && difference === null ? exitCodes.passed : exitCodes.failed;
   }
   const imported = imports.map(({ directory }) => directory);
   const request = { ...chosen, members: imports.length, imported };
   const opening = openDirectories(request, imports);
   if (opening.kind === 'refused') {
-    printError(`detcd ${commandName}: a member can not start: ${opening.sentence}\n`);
-    return exitCodes.violation;
+    printError(`detcd ${commandName}: a member can not start: ${opening.message}\n`);
+    return exitCodes.failed;
   }
   if (!json) printOpened(opening.members);
   return finishRun(request, flags, {
@@ -96,13 +92,13 @@ function printOpened(members: readonly OpenedMember[]): void {
     );
     print(`  holds       ${plural(keys, 'key')}, HashKV ${hashKv}`);
   }
-  if (members.length === 1) print('  goes on     alone, as with --force-new-cluster');
+  if (members.length === 1) print('  runs        alone, as with --force-new-cluster');
   print('');
 }
 
 // --- what is there
 
-function asJson({ path, examined, directory }: ImportedMember): unknown {
+function asJson({ path, inspection: examined, directory }: ImportedMember): unknown {
   const { wal, snaps, appliedIndex, members, faults } = examined;
   return {
     path,
@@ -118,7 +114,7 @@ function asJson({ path, examined, directory }: ImportedMember): unknown {
   };
 }
 
-function printFindings({ examined, directory }: ImportedMember): void {
+function printFindings({ inspection: examined, directory }: ImportedMember): void {
   const { wal, snaps, appliedIndex, members, faults } = examined;
   const style = styleFor(process.stdout);
   const { term, commit } = wal.hardState;
@@ -129,7 +125,7 @@ function printFindings({ examined, directory }: ImportedMember): void {
   );
   const newest = snaps.filter(({ status }) => status === 'valid').at(-1);
   print(`  snapshot   ${newest?.text ?? 'none: the log is read from its first entry'}`);
-  print(`  database   ${appliedIndex === null ? 'none' : `holds the log up to index ${appliedIndex}`}`);
+  print(`  database   ${appliedIndex === null ? 'none' : `applied up to index ${appliedIndex}`}`);
   print(`  members    ${members.length === 0 ? 'not known' : members.map(hexId).join(' ')}`);
   const bytes = directory.files.reduce((sum, file) => sum + file.bytes.length, 0);
   print(`  files      ${directory.files.length}, ${plural(bytes, 'byte')} without reserved space`);
@@ -140,7 +136,7 @@ function printFindings({ examined, directory }: ImportedMember): void {
 }
 
 interface OpenedMember {
-  /** Of the simulation: n1, n2, ... */
+  /** The member's name in the simulation: n1, n2, ... */
   readonly name: string;
   readonly member: bigint;
   readonly cluster: bigint;
@@ -148,23 +144,23 @@ interface OpenedMember {
   readonly appliedIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
-  /** Of the present revision. */
+  /** The number of keys at the current revision. */
   readonly keys: number;
-  /** etcd's HashKV at the present revision. */
+  /** etcd's HashKV at the current revision. */
   readonly hashKv: number;
 }
 
-type Opening =
+type OpenResult =
   | { readonly kind: 'opened'; readonly members: readonly OpenedMember[] }
   /** A member did not start. */
-  | { readonly kind: 'refused'; readonly sentence: string };
+  | { readonly kind: 'refused'; readonly message: string };
 
 const stepNs = 5_000_000;
-/** Longer than it takes to boot and to apply what the log knows to be committed; shorter than an election takes. */
+/** Long enough to boot and apply the committed entries, but shorter than an election timeout. */
 const openingNs = 900_000_000;
 
-/** Starts the members in a world of their own, until each has applied what its log knows to be committed. */
-function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): Opening {
+/** Boots the members in a throwaway simulation until each has applied its committed entries. */
+function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): OpenResult {
   const run = openRun({ ...request, faultSchedule: [] });
   const { processes, world } = clusterOf(run);
   const opened: OpenedMember[] = [];
@@ -183,11 +179,11 @@ function openDirectories(request: RunRequest, imports: readonly ImportedMember[]
   const lane = opened.length + 1;
   const failures = eventsOfKind(world.trace, 'failed').filter((row) => world.trace.lanes[row] === lane);
   const why = failures.map((row) => world.trace.text(row, 0)).join('; ');
-  const sentence = why === '' ? 'it did not apply what its log knows to be committed' : why;
-  return { kind: 'refused', sentence: `${path}: ${sentence}` };
+  const message = why === '' ? 'it did not apply its committed entries' : why;
+  return { kind: 'refused', message: `${path}: ${message}` };
 }
 
-function hasOpened(member: Member | null | undefined, { examined }: ImportedMember): member is Member {
+function hasOpened(member: Member | null | undefined, { inspection: examined }: ImportedMember): member is Member {
   if (member === null || member === undefined || member.store === null) return false;
   return member.appliedIndex >= examined.wal.hardState.commit;
 }

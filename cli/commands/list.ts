@@ -1,26 +1,52 @@
-/** `detcd list`: the stories of the catalogue. */
+/** `detcd list`: the built-in scenarios, grouped by subject. */
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { plural, styleFor, wrapped } from '../../sim/api/format.ts';
 import { listedScenarios } from '../shared/listed_scenarios.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { durationText } from '../../sim/api/command_lines.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+
+interface ListFlags extends JsonFlags {
+  readonly verbose?: true;
+}
 
 /** Defines `detcd list`. */
 export function defineList(command: CliCommand): void {
-  command.explain('Shows every scenario with its story and its defaults.').json().runs(list);
+  command
+    .explain(
+      `Lists the built-in scenarios by subject. With WORDS, it describes those whose name, group or
+      description contains all of them, ignoring case.`,
+    )
+    .argument('[WORDS...]', 'for example: lease, or disk crash')
+    .option('--verbose', 'describe every scenario')
+    .json()
+    .runs(list);
 }
 
-function list(flags: JsonFlags): number {
-  if (flags.json === true) {
-    printJson(listedScenarios);
-    return exitCodes.passed;
-  }
-  const style = styleFor(process.stdout);
-  for (const scenario of listedScenarios) {
-    const { members, clients, durationMs } = scenario;
-    const sizes = `${plural(members, 'member')}, ${plural(clients, 'client')}, ${durationText(durationMs)}`;
-    print(`${style(scenario.name, 'bold')}  ${style(sizes, 'dim')}`);
-    print(wrapped(scenario.description, '  '));
-  }
+function list(words: readonly string[], flags: ListFlags): number {
+  const matches = listedScenarios.filter(({ name, group, description }) => {
+    const text = `${name} ${group} ${description}`.toLowerCase();
+    return words.every((word) => text.includes(word.toLowerCase()));
+  });
+  if (matches.length === 0)
+    throw new UsageError(`detcd list: no scenario matches "${words.join(' ')}". \`detcd list\` shows all.`);
+  if (flags.json === true) printJson(matches);
+  else printGroups(matches, words.length > 0 || flags.verbose === true);
   return exitCodes.passed;
+}
+
+function printGroups(scenarios: typeof listedScenarios, describe: boolean): void {
+  const style = styleFor(process.stdout);
+  for (const heading of new Set(scenarios.map(({ group }) => group))) {
+    const inGroup = scenarios.filter(({ group }) => group === heading);
+    print(style(heading, 'bold'));
+    if (!describe) print(wrapped(inGroup.map(({ name }) => name).join(', '), '  '));
+    else
+      for (const { name, description, members, clients, durationMs } of inGroup) {
+        const sizes = `${plural(members, 'member')}, ${plural(clients, 'client')}, ${durationText(durationMs)}`;
+        print(`  ${name}  ${style(sizes, 'dim')}`);
+        print(wrapped(description, '    '));
+      }
+  }
+  print(`\n${plural(scenarios.length, 'scenario')}. \`detcd run NAME\` runs one, and \`detcd list WORD\` searches.`);
 }

@@ -1,14 +1,15 @@
-/** `detcd replay`: runs a trace again from its seed and its list of faults, and compares the two event by event. */
+/** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
 import { version } from '../../core/version.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { type TraceFlags, traceOptions } from '../shared/flags.ts';
-import { requestOf } from '../shared/which_run.ts';
+import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+import { requestOf } from '../shared/run_selection.ts';
 import { grouped, styleFor } from '../../sim/api/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { report } from '../shared/run_report.ts';
+import { formatRow, formatRunReport } from '../shared/run_report.ts';
+import { formatVerdict, runExitCode } from '../../sim/api/verdict.ts';
 import { execute } from './run.ts';
 import { differenceLines, readRunFile } from '../../sim/api/run_files.ts';
 
@@ -16,21 +17,19 @@ import { differenceLines, readRunFile } from '../../sim/api/run_files.ts';
 export function defineReplay(command: CliCommand): void {
   command
     .explain(
-      `Reads a trace that \`detcd run\` wrote, runs it again from its seed and its list of faults, and
-      compares the two event by event.`,
+      'Reruns a trace from its seed and fault schedule, and compares the result with it event by event.',
     )
     .argument('<TRACE>')
-    .addOptions(traceOptions())
+    .addOptions([...traceOptions(), verboseOption()])
     .option('--inspect', 'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)')
     .json()
     .exitCodes(
-      `0 the same run, and every guarantee held; 1 the run differs, or it is the same and has its violation
-      again; 2 a mistake on the command line, or a file that is no trace`,
+      '0 PASSED, 1 FAILED (the violation recurred, or the replay diverged), 2 usage error or invalid trace, 3 INCONCLUSIVE',
     )
     .runs(replay);
 }
 
-function replay(path: string, flags: TraceFlags & { readonly inspect?: true }): number {
+function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly inspect?: true }): number {
   const recorded = readRunFile(path);
   const { info } = recorded;
   const imports = importsFor('replay', path, info.options, flags.import);
@@ -38,7 +37,7 @@ function replay(path: string, flags: TraceFlags & { readonly inspect?: true }): 
   if (flags.inspect === true) {
     if (!info.lanes.some(({ service }) => service === 'node'))
       throw new UsageError(
-        `--inspect: is for Node programs, and ${path} has none: start detcd with node --inspect-brk.`,
+        `--inspect applies to Node programs, and ${path} has none. To debug detcd itself, use node --inspect-brk.`,
       );
     process.env['DETCD_INSPECT'] ??= '9229';
   }
@@ -46,25 +45,22 @@ function replay(path: string, flags: TraceFlags & { readonly inspect?: true }): 
   const { file } = execute(request, !json);
   const same = file.info.digest === info.digest;
   if (json) printJson({ same, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
-  else printComparison(path, recorded, file, same);
-  return same && file.info.verdict.passed ? exitCodes.passed : exitCodes.violation;
+  else printComparison(path, recorded, file, flags);
+  return same ? runExitCode(file.info.verdict) : exitCodes.failed;
 }
 
-function printComparison(path: string, recorded: RunFile, again: RunFile, same: boolean): void {
+function printComparison(path: string, recorded: RunFile, replayed: RunFile, { verbose }: VerboseFlags): void {
   const style = styleFor(process.stdout);
-  print(report(again.info, style));
-  print('');
-  if (same) {
-    print(
-      `  ${style('SAME', 'green')}  replaying ${path} gave the same ${grouped(recorded.trace.length)} events, digest ${again.info.digest}`,
-    );
-    return;
+  const { digest, build } = recorded.info;
+  if (replayed.info.digest === digest) {
+    const footer = [formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`)];
+    return print(formatRunReport(replayed.info, { verbose, footer }, style));
   }
-  print(
-    `  ${style('DIFFERENT', 'red')}  expected digest ${recorded.info.digest}, found ${again.info.digest}`,
-  );
-  if (recorded.info.build !== version) {
-    print(`  recorded by build ${recorded.info.build}, replayed by build ${version}`);
-  }
-  for (const line of differenceLines(recorded, again)) print(`  ${line}`);
+  const rows = [
+    ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
+    ...differenceLines(recorded, replayed).map((line) => `  ${line}`),
+  ];
+  const verdict = formatVerdict('failed', `the replay diverged from ${path}`, style);
+  const footer = [formatRow('digest', `expected ${digest}, found ${replayed.info.digest}`)];
+  print(formatRunReport(replayed.info, { verbose, rows, verdict, footer }, style));
 }

@@ -1,26 +1,26 @@
 /**
- * `detcd run`, and what every command does that runs a scenario once: run with a progress line, write the files, print the verdict.
+ * `detcd run`, and the steps shared by all commands that run a scenario once: run it with a progress line,
+ * write the files, and print the verdict.
  */
 import { writeFileSync } from 'node:fs';
-import { pathToFileURL } from 'node:url';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/services/etcd/call_history.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { type OutputFlags, outputOptions, type RunFlags, runOptions, saveRun } from '../shared/flags.ts';
-import { scenarioRequest } from '../shared/which_run.ts';
+import { type OutputFlags, outputOptions, type RunFlags, runOptions, saveRun, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped, Progress, styleFor } from '../../sim/api/format.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { report } from '../shared/run_report.ts';
-import { reproducingLine } from '../../sim/api/command_lines.ts';
-import type { WrittenFiles } from '../../sim/api/run_files.ts';
+import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
+import { reproduceCommand } from '../../sim/api/command_lines.ts';
+import { runExitCode } from '../../sim/api/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
 
 /** The flags of a command that runs a scenario once. */
-export interface SingleRunFlags extends RunFlags, OutputFlags {
+export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
   readonly history?: string;
 }
 
@@ -36,70 +36,53 @@ export function historyOption(): Option {
 export function defineRun(command: CliCommand): void {
   command
     .explain(
-      `Runs one scenario from a seed, checks every guarantee, and writes the trace and a timeline page.
-      SCENARIO is a name (\`detcd list\`) or a file of your own, such as ./my-scenario.ts, whose default
-      export is a Scenario (docs/how-to/swarm.md).`,
+      'Runs one scenario from a seed, checks every property, and writes a trace and an HTML report. SCENARIO is a name from `detcd list`, or a file such as ./my-scenario.ts whose default export is a Scenario (docs/how-to/swarm.md).',
     )
     .argument('<SCENARIO>')
-    .addOptions([...runOptions(), ...outputOptions('SCENARIO-SEED'), historyOption()])
+    .addOptions([...runOptions(), ...outputOptions('SCENARIO-SEED'), historyOption(), verboseOption()])
     .json()
-    .exitCodes('0 every guarantee held, 1 a violation was found, 2 a mistake on the command line')
+    .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
     .runs((scenario: string, flags: SingleRunFlags) =>
       finishRun(scenarioRequest(scenario, flags), flags, { scenario, folder: [], imported: [], json: {} }),
     );
 }
 
-interface RunWords {
-  /** Begins the name of the folder that is written to unless `--out` says another. */
+interface RunLabels {
+  /** The first parts of the default output folder's name. */
   readonly folder: readonly string[];
-  /** The directories that were imported, as the person named them. */
+  /** The imported data directories, as the user wrote them. */
   readonly imported: readonly string[];
-  /** The scenario, as the person named it. */
+  /** The scenario's name or path, as the user wrote it. */
   readonly scenario: string;
-  /** More for `--json`. */
+  /** Extra fields for the `--json` output. */
   readonly json: object;
 }
 
 /** Runs, writes the files, and prints the verdict. Returns the exit code. */
-export function finishRun(request: RunRequest, flags: SingleRunFlags, words: RunWords): number {
+export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file, wallMs } = execute(request, !json);
   const { scenario, seed, options, verdict } = file.info;
-  const written = saveRun(file, flags, [...words.folder, scenario, seed, ...options.bugs]);
+  const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs]);
   if (flags.history !== undefined) writeHistory(flags.history, request);
-  const reproduce = reproducingLine(file.info, words);
-  if (json) printJson({ ...words.json, ...file.info, wallMs: Math.round(wallMs), files: written, reproduce });
-  else printReport(file, wallMs, written, reproduce);
-  return verdict.passed ? exitCodes.passed : exitCodes.violation;
-}
-
-function printReport(
-  { info }: RunFile,
-  wallMs: number,
-  written: WrittenFiles | null,
-  reproduce: string,
-): void {
-  const style = styleFor(process.stdout);
-  print(report(info, style));
-  const speed = Math.round(info.summary.virtualNs / 1e6 / wallMs);
-  print('');
-  print(`  took        ${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`);
-  if (written !== null) {
-    print(`  trace       ${written.trace}`);
-    if (written.timeline === null)
-      print('  timeline    not written: build the page first with `npm run build`');
-    else print(`  timeline    ${pathToFileURL(written.timeline).href}`);
+  const reproduce = reproduceCommand(file.info, labels);
+  if (json) printJson({ ...labels.json, ...file.info, wallMs: Math.round(wallMs), files: written, reproduce });
+  else {
+    const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
+    const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];
+    const footer = formatFooter(reproduce, written);
+    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
   }
-  print(`  again       ${reproduce}`);
+  return runExitCode(verdict);
 }
 
-interface Executed {
+interface TimedRun {
   readonly file: RunFile;
   readonly wallMs: number;
 }
 
-/** Runs with progress on the terminal and takes the time. */
-export function execute(request: RunRequest, showProgress: boolean): Executed {
+/** Runs a scenario with a progress line on the terminal, and measures the wall time. */
+export function execute(request: RunRequest, showProgress: boolean): TimedRun {
   const progress = new Progress(request.scenario.name, showProgress);
   const startMs = performance.now();
   const file = runScenario(request, (nowNs, endNs) => progress.update(nowNs, endNs));
@@ -107,19 +90,19 @@ export function execute(request: RunRequest, showProgress: boolean): Executed {
   return { file, wallMs: performance.now() - startMs };
 }
 
-/** Writes what the clients of a run saw as JSON lines. Runs it again: the same request has the same history. */
+/** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */
 export function writeHistory(path: string, request: RunRequest): void {
-  const again = openRun(request);
-  const cluster = findCluster(again);
+  const run = openRun(request);
+  const cluster = findCluster(run);
   if (cluster === null) {
-    again.dispose();
+    run.dispose();
     throw new UsageError(
-      `--history: writes etcd's history, and ${request.scenario.name} has no etcd(): remove the flag.`,
+      `--history writes etcd's history, but ${request.scenario.name} has no etcd(). Remove the flag.`,
     );
   }
-  again.finish();
-  again.dispose();
-  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = again.injector.clocks;
+  run.finish();
+  run.dispose();
+  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = run.injector.clocks;
   const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
   try {
     writeFileSync(path, writeJsonLines(history));

@@ -1,6 +1,6 @@
 /**
- * The commands of the real machine. `detcd serve`: the flags, signals and exit codes of a member, which itself is in core/serve/serve.ts.
- * `detcd ctl`: asks and commands members in etcdctl's words; all of it is in cli/ctl.
+ * Defines `detcd serve` and `detcd ctl`. This file handles the server's flags, signals and exit codes. The
+ * server itself is in core/serve/serve.ts, and the client is in cli/ctl.
  */
 import { ConfigError } from '../../core/serve/config/errors.ts';
 import { flagGroups, type FlagSpec, readFlags } from '../../core/serve/config/flags.ts';
@@ -12,9 +12,9 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 
 const name = 'serve';
 
-function flagLine({ name: flag, standard, help }: FlagSpec): string {
-  const shown = standard === '' ? '' : ` (${standard})`;
-  return `  --${flag.padEnd(38)}${help}${shown}`;
+function flagLine({ name: flag, defaultValue: standard, help }: FlagSpec): string {
+  const suffix = standard === '' ? '' : ` (${standard})`;
+  return `  --${flag.padEnd(38)}${help}${suffix}`;
 }
 
 const flagHelp = flagGroups
@@ -25,16 +25,12 @@ const flagHelp = flagGroups
 export function defineServe(command: CliCommand): void {
   command
     .explain(
-      `Runs one member of an etcd cluster on a real clock, network and disk. Flags are etcd's; each may
-      also come from the environment, as ETCD_ and its name in capitals (ETCD_DATA_DIR). SIGTERM and
-      SIGINT stop it cleanly. The log goes to stderr; the line "ready to serve client requests" says that
-      it serves.`,
+      'Runs one etcd member on a real clock, network and disk. The flags are etcd\'s. Each can also be set in\nthe environment as ETCD_ plus its name in capitals (ETCD_DATA_DIR). SIGTERM and SIGINT stop the member\ngracefully. It logs to stderr, and prints "ready to serve client requests" once it is ready.',
     )
     .usage('[flags]')
     .addHelpText('after', `\n${flagHelp}`)
     .exitCodes(
-      `0 a clean stop, 1 the member could not go on, 2 a mistake in the flags, the environment or what they
-      name`,
+      '0 a clean stop, 1 the member failed, 2 a usage error in the flags, the environment or the files they name',
     )
     .runsUnparsed(serve);
 }
@@ -55,18 +51,18 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
   for (const warning of warnings) writeLog(`detcd ${name}: warning: ${warning}\n`);
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => (end = resolve));
-  // Loaded only now: gRPC takes longer to load than the other commands to run.
-  const { serve: startServing, isStrangers, placedReason } = await import('../../core/serve/serve.ts');
+  // Import lazily, because loading gRPC takes longer than most other commands take to run.
+  const { serve: startServing, handleConnectionError, describeErrorWithLocation } = await import('../../core/serve/serve.ts');
   process.on('uncaughtException', (error) => {
-    if (isStrangers(error)) return;
-    writeLog(`detcd ${name}: ended by an error of its own: ${placedReason(error)}\n`);
-    process.exit(exitCodes.violation);
+    if (handleConnectionError(error)) return;
+    writeLog(`detcd ${name}: stopped by an internal error: ${describeErrorWithLocation(error)}\n`);
+    process.exit(exitCodes.failed);
   });
   const served = await startServing(config, {
     writeLog,
     onFailed: (reason) => {
       writeLog(`detcd ${name}: ${reason}\n`);
-      end(exitCodes.violation);
+      end(exitCodes.failed);
     },
   });
   const onSignal = (signal: NodeJS.Signals): void => {
@@ -81,7 +77,7 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
 }
 
 async function control(args: readonly string[]): Promise<number> {
-  // Loaded only now: gRPC takes longer to load than the other commands to run.
+  // Import lazily, because loading gRPC takes longer than most other commands take to run.
   const { runCtl } = await import('../ctl/run_ctl.ts');
   const { processIo } = await import('../ctl/process_io.ts');
   const { silenceGrpc } = await import('../ctl/connection.ts');

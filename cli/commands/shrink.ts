@@ -3,9 +3,8 @@ import { availableParallelism } from 'node:os';
 import { printError } from '../../core/serve/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
-import { shrink, ShrinkError, type Shrunk } from '../../sim/search/shrink.ts';
-import { leftInWords, loadCalls } from '../../sim/search/shrunk_words.ts';
-import type { RunFile } from '../../sim/trace/codec.ts';
+import { shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
+import { describeShrunkRun, loadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
@@ -18,18 +17,19 @@ import {
   type TraceFlags,
   traceOptions,
 } from '../shared/flags.ts';
-import { namesGiven, runMeant } from '../shared/which_run.ts';
-import { Budget, grouped, plural, styleFor, violationText, wrapped } from '../../sim/api/format.ts';
+import { userPaths, resolveRun } from '../shared/run_selection.ts';
+import { Budget, grouped, plural, styleFor, formatViolation, wrapped } from '../../sim/api/format.ts';
+import { formatVerdict } from '../../sim/api/verdict.ts';
+import { formatFooter } from '../shared/run_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
-import { type Named, replayingLine } from '../../sim/api/command_lines.ts';
-import type { WrittenFiles } from '../../sim/api/run_files.ts';
+import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
 import { type LoadedScenario, loadScenario } from '../../sim/api/scenario_file.ts';
 import { ShrinkThreads } from '../../sim/api/shrink_pool.ts';
 
 const defaultBudgetMs = 60_000;
 const jobsMax = 1024;
 
-/** Threads need about as long to start and to warm up. */
+/** Above this run time, worker threads pay off: they need about this long to start and warm up. */
 const longRunMs = 1000;
 
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
@@ -42,10 +42,7 @@ interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
 export function defineShrink(command: CliCommand): void {
   command
     .explain(
-      `Takes a run that violates a guarantee, from a trace or by its scenario and seed, and leaves out
-      faults, client operations, clients, members and time, and makes parameters plainer, as long as the
-      same violation stays: of the same property, at the same source location. Writes the smallest run as
-      a trace that replays, and says what is left of it.`,
+      'Shrinks a failing run, given as a trace or as a scenario and seed. It removes faults, operations, clients, members and time, and simplifies parameters, as long as the same property is violated at the same source location. It writes the smallest run as a trace and describes it.',
     )
     .argument('<RUN>', 'a trace file, or a scenario with the flags of `detcd run`')
     .option(
@@ -62,32 +59,31 @@ export function defineShrink(command: CliCommand): void {
     .addOptions([...outputOptions('shrunk-SCENARIO-SEED'), ...runOptions(), ...traceOptions()])
     .json()
     .exitCodes(
-      `0 the violation stays in what was written, 1 there is no violation to keep, 2 a mistake on the
-      command line`,
+      '0 a shrunk run was found, 1 the run has no such violation, 2 usage error',
     )
     .runs(shrinkRun);
 }
 
 function shrinkRun(run: string, flags: ShrinkFlags): number {
-  const request = runMeant('shrink', run, flags);
-  const named = namesGiven(run, flags);
+  const request = resolveRun('shrink', run, flags);
+  const named = userPaths(run, flags);
   const { jobs, check } = flags;
   const json = flags.json === true;
   const budget = new Budget(flags.time ?? defaultBudgetMs, 'shrink', !json);
-  const started = (many: number): ShrinkThreads | undefined =>
-    many === 1 ? undefined : new ShrinkThreads(many, request, ownFile(named));
+  const started = (count: number): ShrinkThreads | undefined =>
+    count === 1 ? undefined : new ShrinkThreads(count, request, ownFile(named));
   let threads = jobs === undefined ? undefined : started(jobs);
   let isChosen = jobs !== undefined;
   try {
     const shrunk = shrink(request, {
-      // Asked for when the run itself has been done, so it is known how long one takes.
-      get atOnce() {
+      // The shrinker reads this after the original run, so `elapsedMs` is then the duration of one run.
+      get parallel() {
         if (!isChosen && budget.elapsedMs > longRunMs) threads = started(availableParallelism());
         isChosen = true;
         return threads;
       },
       ...(check === undefined ? {} : { check }),
-      goOn: () => budget.goesOn,
+      shouldContinue: () => budget.hasTimeLeft,
       onRun: ({ tried, pass, current }) =>
         budget.show(`${sizeText(current)}, ${pass}, ${plural(tried, 'run')}`),
     });
@@ -97,25 +93,25 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
     budget.clear();
     if (!(error instanceof ShrinkError)) throw error;
     printError(`detcd shrink: ${error.message}.\n`);
-    return exitCodes.violation;
+    return exitCodes.failed;
   } finally {
     void threads?.close();
   }
 }
 
 const linesShown = 40;
-const byItself = 'No fault and no client is needed: the members come to it by themselves.';
+const noFaultNeeded = 'No fault and no client is needed to reproduce the violation.';
 
-/** The file that the scenario is from, if it is none of the catalogue. */
-function ownFile({ scenario: path }: Named): (LoadedScenario & { readonly path: string }) | null {
+/** Loads the user's scenario file. Returns null for a built-in scenario. */
+function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly path: string }) | null {
   return path === undefined ? null : { ...loadScenario(path), path };
 }
 
-function finish(shrunk: Shrunk, flags: ShrinkFlags, named: Named, wallMs: number): number {
+function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
   const { file, tried, accepted, exhausted, before, after, violation } = shrunk;
   const { scenario, seed, options } = file.info;
   const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs]);
-  const left = leftInWords(file, after);
+  const left = describeShrunkRun(file, after);
   if (flags.json === true) {
     const search = { tried, accepted, exhausted, wallMs: Math.round(wallMs) };
     printJson({
@@ -131,7 +127,7 @@ function finish(shrunk: Shrunk, flags: ShrinkFlags, named: Named, wallMs: number
   }
   const style = styleFor(process.stdout);
   print(style(`${scenario}  seed ${seed}`, 'bold'));
-  print(style(wrapped(violationText(violation), ''), 'red'));
+  print(style(wrapped(formatViolation(violation), ''), 'red'));
   print('');
   print(`  before  ${sizeText(before)}`);
   print(
@@ -142,37 +138,32 @@ function finish(shrunk: Shrunk, flags: ShrinkFlags, named: Named, wallMs: number
   );
   print(`  ${outcomeText(shrunk)}`);
   print('');
-  for (const line of left.length === 0 ? [byItself] : left.slice(0, linesShown)) print(`  ${line}`);
+  for (const line of left.length === 0 ? [noFaultNeeded] : left.slice(0, linesShown)) print(`  ${line}`);
   if (left.length > linesShown)
-    print(`  and ${plural(left.length - linesShown, 'more line')}; the timeline has all`);
+    print(`  and ${plural(left.length - linesShown, 'more line')}; see the report`);
   print('');
-  print(filesText(written, file, named));
+  print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
+  for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written)) print(line);
   return exitCodes.passed;
 }
 
-function filesText(written: WrittenFiles | null, { info }: RunFile, named: Named): string {
-  if (written === null) return `  digest  ${info.digest}`;
-  const page = written.timeline === null ? '' : `  page    ${written.timeline}\n`;
-  return `${page}  trace   ${written.trace}\n  again   ${replayingLine(written.trace, info, named)}`;
-}
-
-/** What the search came to, honestly. */
-function outcomeText({ exhausted, accepted }: Shrunk): string {
-  if (exhausted && accepted === 0) return 'It could not get smaller: nothing of it can be left out alone.';
-  if (exhausted) return 'Nothing more of it can be left out.';
+/** Describes why the search ended: the run is minimal, or the time ran out. */
+function outcomeText({ exhausted, accepted }: ShrinkResult): string {
+  if (exhausted && accepted === 0) return 'The run was already minimal: removing any single part loses the violation.';
+  if (exhausted) return 'Nothing more can be removed.';
   return accepted === 0
-    ? 'The time was up before anything could be left out; a longer --time may help.'
-    : 'The time was up; a longer --time may make it smaller.';
+    ? 'The time ran out before anything could be removed. Try a longer --time.'
+    : 'The time ran out. A longer --time may shrink the run further.';
 }
 
 function sizes(from: ShrinkCase) {
-  const faultSchedule = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
+  const faults = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
   const { members, durationMs } = from;
-  return { members, clients: activeClients(from).length, durationMs, faultSchedule };
+  return { members, clients: activeClients(from).length, durationMs, faults };
 }
 
 function sizeText(from: ShrinkCase): string {
-  const { members, clients, durationMs, faultSchedule } = sizes(from);
+  const { members, clients, durationMs, faults } = sizes(from);
   const world = `${plural(members, 'member')}, ${plural(clients, 'client')}`;
-  return `${plural(faultSchedule, 'intervention')}, ${world}, ${durationMs / 1000} s`;
+  return `${plural(faults, 'fault')}, ${world}, ${durationMs / 1000} s`;
 }

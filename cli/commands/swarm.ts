@@ -1,9 +1,9 @@
 /**
- * `detcd swarm` and `detcd report`: many seeds on all cores, and their results later.
+ * `detcd swarm` runs many seeds on all cores, and `detcd report` summarizes the results later.
  *
- * A campaign is a plan of runs (sim/search/swarm). It hands them to threads until all are done, the time is up or one fails; every result
- * is appended to a file at once, so that a campaign that was stopped goes on where it was, and shards of several machines can be put
- * together.
+ * A swarm follows a plan of runs (sim/search/swarm.ts). It hands them to worker threads until the plan is
+ * done or a stop condition holds. Each result is appended to a file immediately, so that an interrupted swarm
+ * can be resumed and the shards of several machines can be merged.
  */
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -26,12 +26,12 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
-import { runChoice } from '../shared/which_run.ts';
-import { grouped, leftText, plural, styleFor } from '../../sim/api/format.ts';
+import { runChoice } from '../shared/run_selection.ts';
+import { grouped, formatElapsed, plural, styleFor } from '../../sim/api/format.ts';
 import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type LoadedScenario, loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
-import { collect, exitCodeOf, reportJson, summary, swarmPage } from '../../sim/api/swarm_report.ts';
+import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '../../sim/api/swarm_report.ts';
 import { readResults, resultsExtension, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
 import { type RunSettings, ThreadRunner, type WorkerSettings } from '../../sim/api/swarm_runs.ts';
@@ -56,9 +56,7 @@ interface SwarmFlags extends RunFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      `Runs scenarios from many seeds in worker threads, judges each run, and appends every result to a
-      file. SCENARIOS are names (\`detcd list\`) or files of your own; default: the whole catalogue. Each
-      seed is run by every scenario before the next one.`,
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list` or your own files (default: all etcd scenarios). Every scenario runs a seed before any runs the next one.',
     )
     .argument('[SCENARIOS...]')
     .option(
@@ -95,8 +93,7 @@ export function defineSwarm(command: CliCommand): void {
     .addOptions(runOptions('seed'))
     .json()
     .exitCodes(
-      `0 green; 1 red: a run failed, a goal was never reached, the canary was not found; 2 a mistake on the
-      command line; 3 green so far: it was interrupted`,
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure)',
     )
     .runs((names: string[], flags: SwarmFlags) => runSwarm(swarmOptions(names, flags), flags.json === true));
   const given = new Set<string>();
@@ -109,14 +106,14 @@ export function defineSwarm(command: CliCommand): void {
 async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   const { interrupted } = await runSession(options, !json);
   const sharded = options.plan.shard.count > 1;
-  // What one shard did not reach, another may have.
-  const collected = collect([readResults(options.file)], { judgeGoals: !sharded });
+  // One shard cannot check the goals: another shard may have reached them.
+  const collected = collect([readResults(options.file)], { checkGoals: !sharded });
   if (json) printJson(reportJson(collected));
   else {
-    print(summary(collected, styleFor(process.stdout)));
+    print(formatSwarmReport(collected, styleFor(process.stdout)));
     print(`  results     ${options.file}`);
-    if (interrupted && collected.missing.length > 0) print('  interrupted: --resume goes on from here');
-    if (sharded) print('  goals are judged over all shards, by `detcd report` on their folder');
+    if (interrupted && collected.missing.length > 0) print('  interrupted: add --resume to continue');
+    if (sharded) print('  goals are checked across all shards: run `detcd report` on their folder');
   }
   return exitCodeOf(collected);
 }
@@ -132,13 +129,13 @@ interface SwarmOptions {
   readonly stopOnFailure: boolean;
   readonly resume: boolean;
   readonly goalRuns: number;
-  /** Where the results go. */
+  /** The path of the results file. */
   readonly file: string;
 }
 
 interface ChosenScenario {
   readonly scenario: CompleteScenario;
-  /** Of one that is not of the catalogue. */
+  /** The user's scenario file. Null for a built-in scenario. */
   readonly own: (LoadedScenario & { readonly path: string }) | null;
 }
 
@@ -147,7 +144,7 @@ const seedsMax = 1_000_000_000;
 const jobsMax = 1024;
 const runLimitMsDefault = 600_000;
 
-/** Throws UsageError. */
+/** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
   const chosen = chosenScenarios(names);
   const { seed: _, bugs, ...sizes } = runChoice(flags, ...chosen.map(({ scenario }) => scenario));
@@ -213,8 +210,8 @@ function fileName({ number, count }: Shard): string {
 }
 
 /**
- * In the folder that was named; else in `runs/swarm`, or the first of `runs/swarm-2` and so on that has no results yet. Who resumes goes on
- * with the last that has.
+ * Returns the path of the results file. Without `out`, it is in the first of `runs/swarm`, `runs/swarm-2`,
+ * ... that has no results yet, or with `resume` in the last one that has.
  */
 export function resultsPath(
   out: string | undefined,
@@ -229,7 +226,7 @@ export function resultsPath(
   return nth(resume && number > 1 ? number - 1 : number);
 }
 
-/** The scenario of a name of the plan, or of the canary. */
+/** Returns the scenario with this name, which is one of the chosen ones or the canary's. */
 function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
   const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
   if (found !== undefined) return found;
@@ -237,7 +234,7 @@ function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteSc
   return scenarioNamed(name);
 }
 
-/** Runs a swarm, or goes on with one, in threads, and appends its results to the file. Ctrl+C ends it after the runs that go on. */
+/** Starts or resumes a swarm, and appends its results to the file. Ctrl+C stops it after the current runs. */
 async function runSession(
   options: SwarmOptions,
   showProgress: boolean,
@@ -247,18 +244,18 @@ async function runSession(
   const writer = new ResultsWriter(options.file, session, before?.wholeBytes ?? 0);
   const results = before?.results ?? [];
   const progress = new SwarmProgress(
-    { runs: runsAhead(options.plan, results), timeMs: options.timeMs },
+    { runs: countRemainingRuns(options.plan, results), timeMs: options.timeMs },
     showProgress,
   );
   const runners = Array.from(
     { length: options.jobs },
     () => new ThreadRunner(workerSettings(options), options.runLimitMs),
   );
-  const stop = { asked: false };
+  const stop = { requested: false };
   const onInterrupt = (): void => {
-    stop.asked = true;
+    stop.requested = true;
   };
-  // The second one ends the process at once, as usual.
+  // `once`, so that a second Ctrl+C ends the process immediately.
   process.once('SIGINT', onInterrupt);
   try {
     const campaign = {
@@ -281,7 +278,7 @@ async function runSession(
     writer.close();
     await Promise.all(runners.map((runner) => runner.stop()));
   }
-  return { interrupted: stop.asked };
+  return { interrupted: stop.requested };
 }
 
 function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: SwarmOptions): SessionLine {
@@ -298,17 +295,20 @@ function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: Swar
     goalRuns,
     jobs,
     shard: plan.shard,
-    ...(plan.runs === Infinity || timeMs !== Infinity ? {} : { runs: runsAhead(plan, []) }),
+    ...(plan.runs === Infinity || timeMs !== Infinity ? {} : { runs: countRemainingRuns(plan, []) }),
   };
 }
 
-/** Null if there are none. Throws UsageError if there are and should not be, or if they are of another campaign. */
+/**
+ * Reads the existing results file, or returns null if there is none. Throws UsageError if it exists without
+ * `--resume`, or was written with different settings.
+ */
 function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): ResultsFile | null {
   if (!existsSync(file)) return null;
   const found = readResults(file);
   if (!resume) {
     throw new UsageError(
-      `${file}: there are results of ${found.results.length} runs: go on with --resume, or name another folder with --out.`,
+      `${file} already has the results of ${found.results.length} runs. Continue with --resume, or choose another folder with --out.`,
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
@@ -316,7 +316,7 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(
-        `--resume: ${file} was made with ${field} ${was ?? 'not given'}, this is ${is ?? 'not given'}: name another folder with --out.`,
+        `--resume: ${file} was written with ${field} ${was ?? 'not given'}, but now it is ${is ?? 'not given'}. Choose another folder with --out.`,
       );
     }
   }
@@ -324,19 +324,19 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
     const was = last.sources[name];
     if (was === undefined || was.crc32c === crc32c) continue;
     throw new UsageError(
-      `--resume: ${name} has changed since ${file} was made: name another folder with --out.`,
+      `--resume: ${name} has changed since ${file} was written. Choose another folder with --out.`,
     );
   }
   return found;
 }
 
-/** How many runs this session has to make. */
-function runsAhead(plan: SwarmPlan, before: readonly SwarmResult[]): number {
+/** Returns the number of planned runs that have no result yet. */
+function countRemainingRuns(plan: SwarmPlan, before: readonly SwarmResult[]): number {
   if (plan.runs === Infinity) return Infinity;
   const done = new Set(before.map(runKey));
-  let ahead = 0;
-  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) ahead++;
-  return ahead;
+  let limits = 0;
+  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) limits++;
+  return limits;
 }
 
 function workerSettings({ settings, scenarios }: SwarmOptions): WorkerSettings {
@@ -346,15 +346,15 @@ function workerSettings({ settings, scenarios }: SwarmOptions): WorkerSettings {
   return { ...settings, files };
 }
 
-/** What one can expect of a swarm before it ends. */
-interface Ahead {
-  /** Runs of this session with canaries; Infinity if only the clock ends it. */
+/** The limits of a swarm session, from which the remaining time is estimated. */
+interface SessionLimits {
+  /** The runs of this session, including canaries. Infinity if only `timeMs` limits it. */
   readonly runs: number;
   readonly timeMs: number;
 }
 
 /** `134/210 runs  312 seeds/min  15 s left  2 failed` */
-export function progressLine({ made, elapsedMs }: CampaignState, { runs, timeMs }: Ahead): string {
+export function progressLine({ results: made, elapsedMs }: CampaignState, { runs, timeMs }: SessionLimits): string {
   const failed = made.filter((run) => !run.passed && !run.canary).length;
   const of = Number.isFinite(runs)
     ? `${grouped(made.length)}/${grouped(runs)} runs`
@@ -362,30 +362,30 @@ export function progressLine({ made, elapsedMs }: CampaignState, { runs, timeMs 
   const perMinute = made.length === 0 ? 0 : Math.round((made.length * 60_000) / Math.max(1, elapsedMs));
   const byRuns = made.length === 0 ? Infinity : (elapsedMs * (runs - made.length)) / made.length;
   const leftMs = Math.max(0, Math.min(byRuns, timeMs - elapsedMs));
-  const left = Number.isFinite(leftMs) ? `  ${leftText(leftMs)} left` : '';
+  const left = Number.isFinite(leftMs) ? `  ${formatElapsed(leftMs)} left` : '';
   return `${of}  ${grouped(perMinute)} seeds/min${left}${failed > 0 ? `  ${failed} failed` : ''}`;
 }
 
 const redrawMs = 200;
 
-/** One line on stderr that is rewritten; nothing when stderr is no terminal. */
+/** A progress line on stderr that is rewritten in place. It is off when stderr is not a terminal. */
 class SwarmProgress {
   private readonly on: boolean;
-  private readonly ahead: Ahead;
+  private readonly limits: SessionLimits;
   private drawnAtMs = -Infinity;
 
-  constructor(ahead: Ahead, on: boolean) {
-    this.ahead = ahead;
+  constructor(limits: SessionLimits, on: boolean) {
+    this.limits = limits;
     this.on = on && process.stderr.isTTY;
   }
 
   update(state: CampaignState): void {
     if (!this.on || state.elapsedMs - this.drawnAtMs < redrawMs) return;
     this.drawnAtMs = state.elapsedMs;
-    rewriteLine(`swarm  ${progressLine(state, this.ahead)} `);
+    rewriteLine(`swarm  ${progressLine(state, this.limits)} `);
   }
 
-  /** Before anything else is printed. */
+  /** Erases the line. Call it before printing anything else. */
   clear(): void {
     if (this.on) rewriteLine('');
   }
@@ -395,18 +395,13 @@ class SwarmProgress {
 export function defineReport(command: CliCommand): void {
   command
     .explain(
-      `Reads the results that \`detcd swarm\` wrote, of one file or of all below a folder (the shards of
-      one campaign), and shows per scenario how many runs there were and failed, how fast they were and
-      which goals they reached; failures by what they have in common, each with the lines that make it
-      again; faults, failpoints and the canary.`,
+      "Summarizes a swarm's results file, or all shards in a folder. It shows runs, failures, speed and goals for each scenario, the failures grouped by cause with their reproduce commands, and the coverage of faults and failpoints.",
     )
     .argument('<RESULTS>', "a swarm's folder or results file")
-    .option('--html <PAGE>', 'write a self-contained page')
+    .option('--html <PAGE>', 'write a self-contained HTML report')
     .json()
     .exitCodes(
-      `0 green; 1 red: a run failed, a goal was never reached, the canary was not found, or the same run
-      had two digests; 2 a mistake on the command line, or a file that is no such file; 3 green so far: a
-      shard is missing, or was stopped before its end`,
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing or incomplete)',
     )
     .runs(reportSwarm);
 }
@@ -419,8 +414,8 @@ function reportSwarm(path: string, flags: JsonFlags & { readonly html?: string }
   if (page !== undefined) write(page, swarmPage(collected));
   if (flags.json === true) printJson(reportJson(collected));
   else {
-    print(summary(collected, styleFor(process.stdout)));
-    if (page !== undefined) print(`  page        ${page}`);
+    print(formatSwarmReport(collected, styleFor(process.stdout)));
+    if (page !== undefined) print(`  report      ${page}`);
   }
   return exitCodeOf(collected);
 }

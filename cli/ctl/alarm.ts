@@ -2,7 +2,7 @@
 import type { AlarmResponse } from '../../core/api/maintenance.ts';
 import type { CtlCommand } from './command.ts';
 import { badArgs } from './failure.ts';
-import { fieldLine, headerFields, join, lines, type Shown, shownMessage } from './output.ts';
+import { fieldLine, headerFields, join, lines, type CtlOutput, messageOutput } from './output.ts';
 import * as schema from '../../core/api/maintenance.ts';
 
 const alarmList: CtlCommand = {
@@ -12,35 +12,35 @@ const alarmList: CtlCommand = {
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('alarm list command accepts no arguments');
     const client = await ctl.connect();
-    ctl.show(shownAlarms(await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' })));
+    ctl.show(alarmsOutput(await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' })));
   },
 };
 
 const alarmDisarm: CtlCommand = {
   name: 'alarm disarm',
   usage: '',
-  summary: 'ends all alarms',
+  summary: 'disarms all alarms',
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('alarm disarm command accepts no arguments');
     const client = await ctl.connect();
     const { alarms } = await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' });
     const ended = [];
     for (const { memberID, alarm } of alarms) {
-      const answer = await client.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
-      ended.push(...answer.alarms);
+      const result = await client.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
+      ended.push(...result.alarms);
     }
-    ctl.show(shownAlarms({ alarms: ended }));
+    ctl.show(alarmsOutput({ alarms: ended }));
   },
 };
 
 /** The subcommands of `alarm`. */
 export const alarmCommands: readonly CtlCommand[] = [alarmList, alarmDisarm];
 
-function shownAlarms(response: AlarmResponse): Shown {
+function alarmsOutput(response: AlarmResponse): CtlOutput {
   const { header, alarms } = response;
-  return shownMessage(schema.alarmResponse, response, {
+  return messageOutput(schema.alarmResponse, response, {
     simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
-    // etcd sends no header here, on which etcdctl's own form of fields ends with a panic.
+    // etcd sends no header here, which makes etcdctl panic with `-w fields`.
     fields: () =>
       join([
         ...(header === undefined ? [] : [headerFields(header)]),

@@ -1,4 +1,4 @@
-/** `user` and `auth`: users, and turning authentication on and off. */
+/** The `user` and `auth` commands. */
 import * as schema from '../../core/api/auth.ts';
 import type { UserGetResponse, UserListResponse } from '../../core/api/auth.ts';
 import { errors } from '../../core/api/errors.ts';
@@ -7,18 +7,18 @@ import { CallFailure } from './client.ts';
 import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs } from './failure.ts';
 import { boolFlag, textFlag } from './flags.ts';
-import { lines, type Shown, shownMessage } from './output.ts';
-import { shownDone, shownRole } from './role.ts';
+import { lines, type CtlOutput, messageOutput } from './output.ts';
+import { confirmationOutput, roleOutput } from './role.ts';
 
-function theName(words: readonly string[], command: string): string {
+function userNameArgument(words: readonly string[], command: string): string {
   const [name, ...more] = words;
   if (name === undefined || more.length > 0)
     throw badArgs(`user ${command} command requires user name as its argument`);
   return name;
 }
 
-/** Asked for twice on a terminal, or the first word of the input. */
-async function askPassword(ctl: Ctl, name: string): Promise<string> {
+/** Prompts twice on the terminal. With --interactive=false, reads the first word of stdin instead. */
+async function promptPassword(ctl: Ctl, name: string): Promise<string> {
   if (!ctl.flags.isSet('interactive')) return ((await ctl.io.readLine()) ?? '').trim().split(/\s+/)[0] ?? '';
   const first = await ctl.io.readSecret(`Password of ${name}: `);
   if (first === '') throw badArgs('empty password');
@@ -30,14 +30,14 @@ async function askPassword(ctl: Ctl, name: string): Promise<string> {
 const addUser: CtlCommand = {
   name: 'user add',
   usage: '[flags] NAME[:PASSWORD]',
-  summary: 'adds a user; without a password it is asked for',
+  summary: 'adds a user; prompts for the password if none is given',
   flags: [
-    boolFlag('interactive', 'ask for the password on the terminal; false: read it from the input', 'true'),
+    boolFlag('interactive', 'prompt for the password; if false, read it from stdin', 'true'),
     textFlag('new-user-password', 'the password'),
-    boolFlag('no-password', 'a user that signs in with a certificate only'),
+    boolFlag('no-password', 'create a user that can authenticate only by certificate'),
   ],
   async run(ctl, { words }) {
-    const given = theName(words, 'add');
+    const given = userNameArgument(words, 'add');
     const colon = given.indexOf(':');
     const flagged = ctl.flags.text('new-user-password');
     const noPassword = ctl.flags.isSet('no-password');
@@ -47,14 +47,14 @@ const addUser: CtlCommand = {
     let password = flagged;
     if (noPassword) password = '';
     else if (holdsPassword) password = given.slice(colon + 1);
-    else if (flagged === '') password = await askPassword(ctl, name);
+    else if (flagged === '') password = await promptPassword(ctl, name);
     const client = await ctl.connect();
-    const answer = await client.call('user_add', {
+    const response = await client.call('user_add', {
       name: fromText(name),
       password: fromText(password),
       options: { no_password: noPassword },
     });
-    ctl.show(shownDone(`User ${name} created`, answer));
+    ctl.show(confirmationOutput(`User ${name} created`, response));
   },
 };
 
@@ -63,29 +63,29 @@ const removeUser: CtlCommand = {
   usage: 'NAME',
   summary: 'deletes a user',
   async run(ctl, { words }) {
-    const name = theName(words, 'delete');
+    const name = userNameArgument(words, 'delete');
     const client = await ctl.connect();
-    ctl.show(shownDone(`User ${name} deleted`, await client.call('user_delete', { name: fromText(name) })));
+    ctl.show(confirmationOutput(`User ${name} deleted`, await client.call('user_delete', { name: fromText(name) })));
   },
 };
 
 const getUser: CtlCommand = {
   name: 'user get',
   usage: '[flags] NAME',
-  summary: 'tells which roles a user has',
-  flags: [boolFlag('detail', 'and what those permit')],
+  summary: "prints a user's roles",
+  flags: [boolFlag('detail', 'also print the permissions of each role')],
   async run(ctl, { words }) {
-    const name = theName(words, 'get');
+    const name = userNameArgument(words, 'get');
     const client = await ctl.connect();
-    const answer = await client.call('user_get', { name: fromText(name) });
+    const response = await client.call('user_get', { name: fromText(name) });
     if (!ctl.flags.isSet('detail')) {
-      ctl.show(shownUser(name, answer));
+      ctl.show(userOutput(name, response));
       return;
     }
-    ctl.say(`User: ${name}`);
-    for (const role of answer.roles) {
-      ctl.say('');
-      ctl.show(shownRole(toText(role), await client.call('role_get', { role })));
+    ctl.println(`User: ${name}`);
+    for (const role of response.roles) {
+      ctl.println('');
+      ctl.show(roleOutput(toText(role), await client.call('role_get', { role })));
     }
   },
 };
@@ -97,7 +97,7 @@ const listUsers: CtlCommand = {
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('user list command requires no arguments');
     const client = await ctl.connect();
-    ctl.show(shownUsers(await client.call('user_list', {})));
+    ctl.show(usersOutput(await client.call('user_list', {})));
   },
 };
 
@@ -106,47 +106,47 @@ const passwd: CtlCommand = {
   usage: '[flags] NAME',
   summary: "changes a user's password",
   flags: [
-    boolFlag('interactive', 'ask for the password on the terminal; false: read it from the input', 'true'),
+    boolFlag('interactive', 'prompt for the password; if false, read it from stdin', 'true'),
   ],
   async run(ctl, { words }) {
-    const name = theName(words, 'passwd');
-    const password = await askPassword(ctl, name);
+    const name = userNameArgument(words, 'passwd');
+    const password = await promptPassword(ctl, name);
     const client = await ctl.connect();
     const body = { name: fromText(name), password: fromText(password) };
-    ctl.show(shownDone('Password updated', await client.call('user_change_password', body)));
+    ctl.show(confirmationOutput('Password updated', await client.call('user_change_password', body)));
   },
 };
 
 const grantRole: CtlCommand = {
   name: 'user grant-role',
   usage: 'NAME ROLE',
-  summary: 'gives a role to a user',
+  summary: 'grants a role to a user',
   async run(ctl, { words: [user, role, ...more] }) {
     if (user === undefined || role === undefined || more.length > 0)
       throw badArgs('user grant command requires user name and role name as its argument');
     const client = await ctl.connect();
-    const answer = await client.call('user_grant_role', { user: fromText(user), role: fromText(role) });
-    ctl.show(shownDone(`Role ${role} is granted to user ${user}`, answer));
+    const response = await client.call('user_grant_role', { user: fromText(user), role: fromText(role) });
+    ctl.show(confirmationOutput(`Role ${role} is granted to user ${user}`, response));
   },
 };
 
 const revokeRole: CtlCommand = {
   name: 'user revoke-role',
   usage: 'NAME ROLE',
-  summary: 'takes a role from a user',
+  summary: 'revokes a role from a user',
   async run(ctl, { words: [name, role, ...more] }) {
     if (name === undefined || role === undefined || more.length > 0)
       throw badArgs('user revoke-role requires user name and role name as its argument');
     const client = await ctl.connect();
-    const answer = await client.call('user_revoke_role', { name: fromText(name), role: fromText(role) });
-    ctl.show(shownDone(`Role ${role} is revoked from user ${name}`, answer));
+    const response = await client.call('user_revoke_role', { name: fromText(name), role: fromText(role) });
+    ctl.show(confirmationOutput(`Role ${role} is revoked from user ${name}`, response));
   },
 };
 
 const enable: CtlCommand = {
   name: 'auth enable',
   usage: '',
-  summary: 'from now on only users are served; root gets its role if it has none',
+  summary: 'enables authentication; grants the root role to root if needed',
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('auth enable command does not accept any arguments');
     const client = await ctl.connect();
@@ -160,19 +160,19 @@ const enable: CtlCommand = {
       await client.call('user_grant_role', { user: root, role: root });
       await client.call('auth_enable', {});
     }
-    ctl.say('Authentication Enabled');
+    ctl.println('Authentication Enabled');
   },
 };
 
 const disable: CtlCommand = {
   name: 'auth disable',
   usage: '',
-  summary: 'from now on everybody is served',
+  summary: 'disables authentication',
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('auth disable command does not accept any arguments');
     const client = await ctl.connect();
     await client.call('auth_disable', {});
-    ctl.say('Authentication Disabled');
+    ctl.println('Authentication Disabled');
   },
 };
 
@@ -188,15 +188,15 @@ export const userCommands: readonly CtlCommand[] = [
   disable,
 ];
 
-function shownUser(name: string, response: UserGetResponse): Shown {
+function userOutput(name: string, response: UserGetResponse): CtlOutput {
   const roles = response.roles.map((role) => ` ${toText(role)}`).join('');
-  return shownMessage(schema.userGetResponse, response, {
+  return messageOutput(schema.userGetResponse, response, {
     simple: () => lines(`User: ${name}`, `Roles:${roles}`),
   });
 }
 
-function shownUsers(response: UserListResponse): Shown {
-  return shownMessage(schema.userListResponse, response, {
+function usersOutput(response: UserListResponse): CtlOutput {
+  return messageOutput(schema.userListResponse, response, {
     simple: () => lines(...response.users.map(toText)),
   });
 }

@@ -1,6 +1,6 @@
 /**
- * `check perf` and `check datascale`: a load of writes, and whether the cluster kept up with it. The n-th write begins n / rate seconds after the
- * first, however long the others take, so that a slow cluster is seen in the times.
+ * `check perf` and `check datascale` write a load and report whether the cluster kept up. Write n is due n /
+ * rate seconds after the first, regardless of how long earlier writes took.
  */
 import { randomBytes } from 'node:crypto';
 import { get as getPlain, type IncomingMessage } from 'node:http';
@@ -19,10 +19,10 @@ const mebibyte = 1024 * 1024;
 
 function checkFlags(prefix: string, loads: string): readonly FlagSpec[] {
   return [
-    boolFlag('auto-compact', 'give up the history up to the last write afterwards'),
-    boolFlag('auto-defrag', 'rewrite the databases without their free pages afterwards'),
+    boolFlag('auto-compact', 'compact up to the last revision afterwards'),
+    boolFlag('auto-defrag', 'defragment all endpoints afterwards'),
     textFlag('load', loads, 's'),
-    textFlag('prefix', 'what the keys that are written begin with', prefix),
+    textFlag('prefix', 'the prefix of the keys to write', prefix),
   ];
 }
 
@@ -40,7 +40,7 @@ function loadOf<Load>(ctl: Ctl, loads: Readonly<Record<string, Load>>): Load {
   return load;
 }
 
-/** The keys of a check are deleted afterwards, so there may be none that are somebody's. */
+/** Requires the prefix to be empty, because the check deletes all keys under it afterwards. */
 async function checkNoKeys(client: CtlClient, prefix: string): Promise<void> {
   const key = fromText(prefix);
   const { kvs } = await client.call('range', { key, range_end: prefixEnd(key), limit: 1 });
@@ -51,23 +51,23 @@ async function checkNoKeys(client: CtlClient, prefix: string): Promise<void> {
     );
 }
 
-/** Deletes what was written, and what else the flags ask for. */
-async function clearUp(ctl: Ctl, client: CtlClient, prefix: string): Promise<void> {
+/** Deletes the written keys, then compacts and defragments if the flags request it. */
+async function cleanUp(ctl: Ctl, client: CtlClient, prefix: string): Promise<void> {
   const key = fromText(prefix);
   const { header } = await client.call('delete_range', { key, range_end: prefixEnd(key) });
   const { revision } = header;
   if (ctl.flags.isSet('auto-compact')) {
-    ctl.say(`Compacting with revision ${revision}`);
+    ctl.println(`Compacting with revision ${revision}`);
     await client.call('compact', { revision, physical: true });
-    ctl.say(`Compacted with revision ${revision}`);
+    ctl.println(`Compacted with revision ${revision}`);
   }
   if (!ctl.flags.isSet('auto-defrag')) return;
   for (const endpoint of ctl.endpoints) {
-    ctl.say(`Defragmenting ${JSON.stringify(endpoint)}`);
+    ctl.println(`Defragmenting ${JSON.stringify(endpoint)}`);
     const one = await ctl.connect({ endpoints: [endpoint] });
     await one.call('defragment', {});
     one.close();
-    ctl.say(`Defragmented ${JSON.stringify(endpoint)}`);
+    ctl.println(`Defragmented ${JSON.stringify(endpoint)}`);
   }
 }
 
@@ -76,18 +76,18 @@ function perfCommand(loads: Readonly<Record<string, CheckLoad>>): CtlCommand {
     name: 'check perf',
     usage: '[flags]',
     summary:
-      'writes for a minute and tells whether the cluster kept up: writes a second, the slowest, the spread',
-    flags: checkFlags('/etcdctl-check-perf/', 'writes a second: s 150, m 1000, l 8000, xl 15000'),
+      'writes for a minute, then checks throughput, maximum latency and standard deviation',
+    flags: checkFlags('/etcdctl-check-perf/', 'writes per second: s 150, m 1000, l 8000, xl 15000'),
     async run(ctl) {
       const load = loadOf(ctl, loads);
       const prefix = ctl.flags.text('prefix');
       const client = await ctl.connect();
       await checkNoKeys(client, prefix);
       const result = await runLoad(ctl, prefix, load);
-      await clearUp(ctl, client, prefix);
+      await cleanUp(ctl, client, prefix);
       const { lines, passed } = verdictOf(result, load.writesPerSecond);
-      for (const line of lines) ctl.say(line);
-      ctl.say(passed ? 'PASS' : 'FAIL');
+      for (const line of lines) ctl.println(line);
+      ctl.println(passed ? 'PASS' : 'FAIL');
       if (!passed) throw new CtlFailure(ctlExit.error, '');
     },
   };
@@ -96,8 +96,8 @@ function perfCommand(loads: Readonly<Record<string, CheckLoad>>): CtlCommand {
 const datascale: CtlCommand = {
   name: 'check datascale',
   usage: '[flags]',
-  summary: 'writes pairs and tells how much more memory the first endpoint then takes',
-  flags: checkFlags('/etcdctl-check-datascale/', 'pairs: s 10000, m 100000, l 1000000, xl 3000000'),
+  summary: 'writes keys and reports the memory growth of the first endpoint',
+  flags: checkFlags('/etcdctl-check-datascale/', 'number of keys: s 10000, m 100000, l 1000000, xl 3000000'),
   async run(ctl) {
     const load = loadOf(ctl, dataLoads);
     const prefix = ctl.flags.text('prefix');
@@ -105,35 +105,35 @@ const datascale: CtlCommand = {
     await checkNoKeys(client, prefix);
     const before = await residentBytes(ctl);
     const { writes, writers, valueBytes } = load;
-    ctl.say(
+    ctl.println(
       `Start data scale check for work load [${writes} key-value pairs, ${valueBytes} bytes per key-value, ${writers} concurrent clients].`,
     );
     const { failures } = await runLoad(ctl, prefix, load);
     const after = await residentBytes(ctl);
-    await clearUp(ctl, client, prefix);
+    await cleanUp(ctl, client, prefix);
     if (failures.size > 0) {
-      ctl.say('FAIL: too many errors');
-      for (const [text, count] of failures) ctl.say(`FAIL: ERROR(${text}) -> ${count}`);
+      ctl.println('FAIL: too many errors');
+      for (const [text, count] of failures) ctl.println(`FAIL: ERROR(${text}) -> ${count}`);
       throw new CtlFailure(ctlExit.error, '');
     }
     const used = ((after - before) / mebibyte).toFixed(2);
-    ctl.say(`PASS: Approximate system memory used : ${used} MB.`);
+    ctl.println(`PASS: Approximate system memory used : ${used} MB.`);
   },
 };
 
-/** With other loads for tests, which have no minute. */
+/** Tests pass shorter `loads`. */
 export function checkCommands(loads: Readonly<Record<string, CheckLoad>> = perfLoads): readonly CtlCommand[] {
   return [perfCommand(loads), datascale];
 }
 
-/** What a check writes. */
+/** The workload of a check. */
 interface CheckLoad {
-  /** Who write at the same time. */
+  /** The number of concurrent writers. */
   readonly writers: number;
   readonly valueBytes: number;
-  /** At most so many a second; Infinity: as fast as it goes. */
+  /** The rate limit, or Infinity for none. */
   readonly writesPerSecond: number;
-  /** It ends after so many writes, or when the time is up. */
+  /** The load ends after `writes` writes or `durationMs`, whichever comes first. */
   readonly writes: number;
   readonly durationMs: number;
 }
@@ -148,7 +148,7 @@ function data(writes: number, writers: number): CheckLoad {
   return { writers, valueBytes: 1024, writesPerSecond: Infinity, writes, durationMs: Infinity };
 }
 
-/** etcdctl's. */
+/** The same loads as etcdctl's. */
 const perfLoads: Readonly<Record<string, CheckLoad>> = {
   s: perf(150, 50),
   m: perf(1000, 200),
@@ -165,18 +165,18 @@ const dataLoads: Readonly<Record<string, CheckLoad>> = {
 
 interface LoadResult {
   readonly tookMs: number;
-  /** Of the writes that succeeded. */
+  /** The latencies of successful writes. */
   readonly latenciesMs: readonly number[];
-  /** How often a write failed for each reason. */
+  /** Failure counts by error message. */
   readonly failures: ReadonlyMap<string, number>;
 }
 
-/** HTTP/2 takes about a hundred requests at a time on one connection. */
+/** One HTTP/2 connection typically allows about 100 concurrent requests. */
 const writersPerConnection = 50;
 const barEveryMs = 200;
 const millisecondsPerSecond = 1000;
 
-/** Writes, and draws how far it is. */
+/** Runs the load and draws a progress bar. */
 async function runLoad(ctl: Ctl, prefix: string, load: CheckLoad): Promise<LoadResult> {
   const clients: CtlClient[] = [];
   for (let count = 0; count < load.writers; count += writersPerConnection) clients.push(await ctl.connect());
@@ -216,7 +216,7 @@ async function runLoad(ctl: Ctl, prefix: string, load: CheckLoad): Promise<LoadR
   return { tookMs: elapsedMs(), latenciesMs, failures };
 }
 
-/** ` 3 / 60    5.00% 00m57s`: seconds, or writes if their number is given. */
+/** Draws ` 3 / 60    5.00%`. Counts seconds for a timed load and writes otherwise. */
 function progressBar(
   ctl: Ctl,
   load: CheckLoad,
@@ -235,40 +235,40 @@ function progressBar(
   };
 }
 
-/** etcdctl's bounds. */
+/** etcdctl's pass thresholds. */
 const throughputShareMin = 0.9;
 const slowestSecondsMax = 0.5;
 const deviationSecondsMax = 0.1;
 
-/** Whether the cluster kept up, in etcdctl's words. */
+/** Checks the result against the thresholds and formats etcdctl's PASS and FAIL lines. */
 export function verdictOf(
   { tookMs, latenciesMs, failures }: LoadResult,
   writesPerSecond: number,
 ): { readonly lines: readonly string[]; readonly passed: boolean } {
   const lines: string[] = [];
   let passed = true;
-  const judge = (isGood: boolean, good: string, bad: string): void => {
+  const check = (isGood: boolean, good: string, bad: string): void => {
     lines.push(isGood ? `PASS: ${good}` : `FAIL: ${bad}`);
     passed &&= isGood;
   };
   if (failures.size > 0) {
-    judge(false, '', 'too many errors');
+    check(false, '', 'too many errors');
     for (const [text, count] of failures) lines.push(`FAIL: ERROR(${text}) -> ${count}`);
   }
   const perSecond = (latenciesMs.length * 1000) / tookMs;
-  const shown = `${Math.floor(perSecond) + 1} writes/s`;
+  const throughput = `${Math.floor(perSecond) + 1} writes/s`;
   const isFast = perSecond / writesPerSecond > throughputShareMin;
-  judge(isFast, `Throughput is ${shown}`, `Throughput too low: ${shown}`);
+  check(isFast, `Throughput is ${throughput}`, `Throughput too low: ${throughput}`);
   const slowest = latenciesMs.reduce((most, one) => Math.max(most, one), 0) / 1000;
   const slow = `${slowest.toFixed(6)}s`;
-  judge(
+  check(
     slowest <= slowestSecondsMax,
     `Slowest request took ${slow}`,
     `Slowest request took too long: ${slow}`,
   );
   const deviation = deviationMs(latenciesMs) / 1000;
   const spread = `${deviation.toFixed(6)}s`;
-  judge(deviation <= deviationSecondsMax, `Stddev is ${spread}`, `Stddev too high: ${spread}`);
+  check(deviation <= deviationSecondsMax, `Stddev is ${spread}`, `Stddev too high: ${spread}`);
   return { lines, passed };
 }
 
@@ -281,7 +281,7 @@ function deviationMs(values: readonly number[]): number {
 
 const metric = 'process_resident_memory_bytes';
 
-/** Memory of the first endpoint's process, as its /metrics tell. Rejects with CtlFailure. */
+/** Reads the first endpoint's resident memory from /metrics. Rejects with CtlFailure. */
 async function residentBytes(ctl: Ctl): Promise<number> {
   const [endpoint = ''] = ctl.endpoints;
   const { target, isSecure } = parseEndpoint(endpoint);
@@ -299,7 +299,7 @@ async function residentBytes(ctl: Ctl): Promise<number> {
       isSecure === true
         ? getSecure(url, { timeout, ...clientTlsOf(tlsChoiceOf(ctl.flags)) }, read)
         : getPlain(url, { timeout }, read);
-    request.on('timeout', () => request.destroy(new Error('no answer in time')));
+    request.on('timeout', () => request.destroy(new Error('request timed out')));
     request.on('error', (error) => reject(failed(reasonOf(error))));
   });
   const found = text.split('\n').find((line) => line.startsWith(`${metric} `));

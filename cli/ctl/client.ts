@@ -1,9 +1,10 @@
 /**
- * The client of core/client on real connections: which member is asked, what is tried again and how a watch goes on is decided there, as in a
- * simulation. Here its ports are gRPC and the machine's clock, and its scripts are run by promises.
+ * Runs core/client over real connections. The core client handles endpoint selection, retries and watch
+ * resumption, just as in a simulation. This file supplies gRPC and the real clock, and drives its generator
+ * scripts with promises.
  */
 import type { ClientDuplexStream } from '@grpc/grpc-js';
-import { errorOfText, type ErrorResponse, errors, grpcCodes } from '../../core/api/errors.ts';
+import { errorFromMessage, type ErrorResponse, errors, grpcCodes } from '../../core/api/errors.ts';
 import type { LeaseKeepAliveResponse } from '../../core/api/lease.ts';
 import {
   type ClientRequest,
@@ -44,10 +45,10 @@ interface ConnectOptions {
   readonly observer?: ClientObserver;
 }
 
-/** A request or a script may end with this: why it failed, in the words of etcd's client. */
+/** A failed request. The message matches that of etcd's Go client. */
 export class CallFailure extends Error {
   override readonly name = 'CallFailure';
-  /** The member's own words; null if none answered. */
+  /** The server's error message, or null if there was no response. */
   readonly memberText: string | null;
 
   constructor(outcome: Exclude<Outcome<never>, { readonly status: 'ok' }>) {
@@ -56,18 +57,18 @@ export class CallFailure extends Error {
   }
 }
 
-/** The client of core/client, with its rules of failover and retry, on real connections. Scripts run on it as in a simulation. */
+/** An etcd client for `detcd ctl`, with the core client's failover and retry rules. */
 export class CtlClient {
   readonly endpoints: readonly Endpoint[];
-  /** For scripts. */
+  /** The API for building scripts to pass to `run`. */
   readonly api: EtcdClient = etcdClient(systemRandom);
   private readonly client: Client;
   private readonly ports: GrpcPorts;
   private readonly channels: ReadonlyMap<NodeId, Channel>;
-  private readonly waiting = new Map<WaitId, (answer: unknown) => void>();
+  private readonly waiting = new Map<WaitId, (result: unknown) => void>();
   private token: ByteString | undefined;
 
-  /** Throws CtlFailure if the files of TLS can't be used. Connections are made when they are needed. */
+  /** Connects lazily. Throws CtlFailure if the TLS files are invalid. */
   constructor(options: ConnectOptions) {
     const { dialTimeoutMs, keepaliveMs, keepaliveTimeoutMs, commandTimeoutMs: timeoutMs } = options;
     this.endpoints = options.endpoints.map(parseEndpoint);
@@ -82,7 +83,7 @@ export class CtlClient {
         ] as const;
       }),
     );
-    this.ports = new GrpcPorts(this.channels, (wait, answer) => this.resume(wait, answer));
+    this.ports = new GrpcPorts(this.channels, (wait, result) => this.resume(wait, result));
     this.client = new Client(
       this.ports,
       { endpoints: [...this.channels.keys()], timeoutMs },
@@ -91,10 +92,10 @@ export class CtlClient {
     this.ports.serve(this.client);
   }
 
-  private resume(wait: WaitId, answer: unknown): void {
+  private resume(wait: WaitId, result: unknown): void {
     const resolve = this.waiting.get(wait);
     this.waiting.delete(wait);
-    resolve?.(answer);
+    resolve?.(result);
   }
 
   /** Runs a script. */
@@ -102,10 +103,10 @@ export class CtlClient {
     let next = task.next();
     while (next.done !== true) {
       const begun = this.client.begin(next.value);
-      const answer = begun.done
-        ? begun.answer
+      const result = begun.done
+        ? begun.result
         : await new Promise((resolve) => this.waiting.set(begun.wait, resolve));
-      next = task.next(answer);
+      next = task.next(result);
     }
     return next.value;
   }
@@ -117,7 +118,9 @@ export class CtlClient {
     return (outcome.response as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
   }
 
-  /** Is this user from now on; where nobody needs to be a user, nothing happens. Rejects with CtlFailure. */
+  /**
+   * Authenticates all later requests as this user. Does nothing if auth is disabled. Rejects with CtlFailure.
+   */
   async signIn(name: string, password: string): Promise<void> {
     try {
       const { token } = await this.call('authenticate', {
@@ -132,7 +135,10 @@ export class CtlClient {
     }
   }
 
-  /** The connection to the only endpoint, for what is no call, and the token for it. Null: there is no connection. */
+  /**
+   * Returns the first endpoint's channel and the auth token, for streaming calls. Resolves to null if
+   * connecting fails.
+   */
   direct(): Promise<{ readonly channel: Channel; readonly token: ByteString | undefined } | null> {
     const channel = assertDefined(this.channels.get(nodeId(1)), 'the first channel');
     const { token } = this;
@@ -148,23 +154,23 @@ export class CtlClient {
 
 type WatchCall = ClientDuplexStream<WatchRequest, WatchResponse>;
 
-/** The real world of a client: members over gRPC, the machine's clock. */
+/** Implements the core client's ports with gRPC and the real clock. */
 class GrpcPorts implements ClientPorts {
   readonly clock: RealClock;
   readonly random = systemRandom;
   private readonly channels: ReadonlyMap<NodeId, Channel>;
-  private readonly onResume: (wait: WaitId, answer: unknown) => void;
+  private readonly onResume: (wait: WaitId, result: unknown) => void;
   private readonly streams = new Map<StreamId, { call: WatchCall | null; readonly unsent: WatchRequest[] }>();
   private client: Client | null = null;
   private nextStream = 1;
 
-  constructor(channels: ReadonlyMap<NodeId, Channel>, onResume: (wait: WaitId, answer: unknown) => void) {
+  constructor(channels: ReadonlyMap<NodeId, Channel>, onResume: (wait: WaitId, result: unknown) => void) {
     this.channels = channels;
     this.onResume = onResume;
     this.clock = new RealClock((token) => this.to.onTimer(token));
   }
 
-  /** Who hears of what comes back. */
+  /** Sets the client that receives responses and timer events. */
   serve(client: Client): void {
     this.client = client;
   }
@@ -193,13 +199,13 @@ class GrpcPorts implements ClientPorts {
     request: ClientRequest,
     token: ByteString | undefined,
   ): void {
-    channel.unary(rpcOf(request.kind), bodyOf(request), token, (answer, failed) => {
+    channel.unary(rpcOf(request.kind), bodyOf(request), token, (result, failed) => {
       if (this.client === null) return;
-      this.to.onResponse(attempt, failed ? (answer as ErrorResponse) : responseOf(request.kind, answer));
+      this.to.onResponse(attempt, failed ? (result as ErrorResponse) : responseOf(request.kind, result));
     });
   }
 
-  /** A stream in gRPC, of which each renewal here is one. */
+  /** Opens a new LeaseKeepAlive stream for each renewal. */
   private keepAlive(
     channel: Channel,
     attempt: RequestId,
@@ -207,9 +213,9 @@ class GrpcPorts implements ClientPorts {
     token: ByteString | undefined,
   ): void {
     const call = channel.duplex(rpcs.lease_keep_alive, token);
-    call.once('data', (answer: LeaseKeepAliveResponse) => {
+    call.once('data', (result: LeaseKeepAliveResponse) => {
       call.end();
-      if (this.client !== null) this.to.onResponse(attempt, responseOf('lease_keep_alive', answer));
+      if (this.client !== null) this.to.onResponse(attempt, responseOf('lease_keep_alive', result));
     });
     call.once('error', (error) => {
       if (this.client !== null) this.to.onResponse(attempt, errorOf(error));
@@ -232,8 +238,8 @@ class GrpcPorts implements ClientPorts {
       }
       const call = channel.duplex(watchRpc, token);
       stream.call = call;
-      call.on('data', (answer: WatchResponse) => {
-        if (this.streams.has(id)) this.to.onStreamResponse(id, answer);
+      call.on('data', (result: WatchResponse) => {
+        if (this.streams.has(id)) this.to.onStreamResponse(id, result);
       });
       call.on('end', () => this.lost(id));
       call.on('error', () => this.lost(id));
@@ -253,7 +259,7 @@ class GrpcPorts implements ClientPorts {
     else stream.call.write(request);
   }
 
-  /** HTTP/2's own windows do that. */
+  /** Does nothing, because HTTP/2 has its own flow control. */
   takeStream(): void {}
 
   closeStream(id: StreamId): void {
@@ -264,11 +270,11 @@ class GrpcPorts implements ClientPorts {
 
   // --- scripts
 
-  resume(wait: WaitId, answer: unknown): void {
-    this.onResume(wait, answer);
+  resume(wait: WaitId, result: unknown): void {
+    this.onResume(wait, result);
   }
 
-  /** Nothing comes in or goes out any more. */
+  /** Closes all channels and stops all callbacks. */
   close(): void {
     this.client = null;
     this.clock.stop();
@@ -276,18 +282,18 @@ class GrpcPorts implements ClientPorts {
   }
 }
 
-/** Of etcd's texts those that its client does not know, and shows with their code. */
+/** etcd errors that the Go client does not recognize, and therefore prints with their gRPC code. */
 const unknownToClients = new Set<string>(
   [errors.noPasswordUser, errors.tokenVerifyOnly, errors.timeoutLeaderTransfer, errors.proposalDropped].map(
     ({ message }) => message,
   ),
 );
 
-/** Why a request failed, as etcd's client says it. Null: nobody answered in time. */
+/** Formats an error as etcd's Go client does. Null means that the request timed out. */
 export function errorText(error: ErrorResponse | null): string {
   if (error === null || error.code === grpcCodes.DEADLINE_EXCEEDED) return 'context deadline exceeded';
   const { code, message } = error;
-  if (errorOfText(message) !== null && !unknownToClients.has(message)) return message;
+  if (errorFromMessage(message) !== null && !unknownToClients.has(message)) return message;
   const name = codeNames[code] ?? `Code(${code})`;
   return `rpc error: code = ${name} desc = ${message}`;
 }

@@ -1,67 +1,67 @@
-/** What a command is, and what it has to work with. */
+/** The interfaces between `detcd ctl` and its commands. */
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { ClientObserver } from '../../core/client/calls.ts';
 import type { CtlClient } from './client.ts';
 import type { TlsChoice } from './connection.ts';
 import type { FlagSpec, FlagValues } from './flags.ts';
-import type { Shown } from './output.ts';
+import type { CtlOutput } from './output.ts';
 
-/** What a command has to work with. */
+/** The context in which a command runs. */
 export interface Ctl {
   readonly io: CtlIo;
   /** The command's own flags and the global ones. */
   readonly flags: FlagValues;
   readonly endpoints: readonly string[];
   readonly commandTimeoutMs: number;
-  /** Signed in, if there is a user. Closed when the command ends. */
+  /** Connects and, with --user, authenticates. The client is closed when the command ends. */
   connect(options?: ConnectChoice): Promise<CtlClient>;
-  /** Prints in the form that --write-out says. */
-  show(shown: Shown): void;
+  /** Prints a response in the --write-out format. */
+  show(output: CtlOutput): void;
   /** Prints a line of text. */
-  say(line: string): void;
+  println(line: string): void;
 }
 
 export interface ConnectChoice {
-  /** Absent: those of --endpoints. */
+  /** Default: --endpoints. */
   readonly endpoints?: readonly string[];
-  /** Absent: as the flags say. */
+  /** Default: the global TLS flags. */
   readonly tls?: TlsChoice;
-  /** Signs nobody in, whatever the flags say. */
+  /** Skips authentication even with --user. */
   readonly isAnonymous?: true;
   readonly observer?: ClientObserver;
 }
 
 export interface CtlArguments {
-  /** Without the command itself. */
+  /** The positional arguments after the command name. */
   readonly words: readonly string[];
-  /** How many of them stand before `--`. */
+  /** The number of positional arguments before `--`. */
   readonly beforeDash: number;
 }
 
 export interface CtlCommand {
-  /** One word or two. */
+  /** One or two words, such as `put` or `lease grant`. */
   readonly name: string;
-  /** Words that it is called by, too. */
-  readonly otherNames?: readonly string[];
-  /** What follows the name, for the help. */
+  /** Aliases. */
+  readonly aliases?: readonly string[];
+  /** The argument syntax, for the help. */
   readonly usage: string;
   readonly summary: string;
   readonly flags?: readonly FlagSpec[];
-  /** Resolves when it is done. Rejects with CtlFailure, or with CallFailure, whose exit code is 1. */
+  /** Runs the command. Rejects with CtlFailure, or with CallFailure (exit code 1). */
   run(ctl: Ctl, args: CtlArguments): Promise<void>;
 }
 
-/** The outside of a command: replaceable, so that tests can run commands in their own process. */
+/** A command's I/O and environment. Tests replace it to run commands in-process. */
 export interface CtlIo {
   out(bytes: ByteString): void;
   err(text: string): void;
-  /** Lines without their ends; null at the end of the input. */
+  /** Reads a line without its line ending. Returns null at EOF. */
   readLine(): Promise<string | null>;
-  /** All of the input that is left. */
+  /** Reads all remaining input. */
   readAll(): Promise<ByteString>;
-  /** Asks for a password on a terminal, without showing it; throws if there is no terminal. */
+  /** Prompts for a password without echoing it. Returns an empty string if stdin is not a terminal. */
   readSecret(prompt: string): Promise<string>;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Resolves when the command is to end: SIGINT or SIGTERM. */
+  /** Resolves on SIGINT or SIGTERM. */
   readonly interrupted: Promise<void>;
 }

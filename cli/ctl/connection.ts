@@ -1,4 +1,4 @@
-/** The gRPC connection to one member: its address in etcdctl's forms, TLS by flags and address, calls and streams. */
+/** The gRPC connection to one member: endpoint parsing, TLS settings, calls and streams. */
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import {
@@ -20,13 +20,13 @@ import { methodOf } from '../../core/serve/endpoints/grpc_server.ts';
 import { badArgs, fileReason } from './failure.ts';
 import type { FlagValues } from './flags.ts';
 
-/** Where a member serves clients, in the forms that etcdctl takes: `host:port`, or an http, https, unix or unixs URL. */
+/** A client endpoint in etcdctl's syntax: `host:port`, or an http, https, unix or unixs URL. */
 export interface Endpoint {
-  /** As it was given, which is how output names it. */
+  /** The endpoint as the user wrote it, for output. */
   readonly text: string;
-  /** As gRPC takes it. */
+  /** The gRPC target string. */
   readonly target: string;
-  /** True, false, or null: its text does not say. */
+  /** Null if the endpoint has no scheme. */
   readonly isSecure: boolean | null;
 }
 
@@ -47,7 +47,7 @@ export interface TlsChoice {
   readonly certFile: string;
   readonly keyFile: string;
   readonly skipsVerification: boolean;
-  /** No TLS for endpoints that do not say what they want. */
+  /** Disables TLS for endpoints that have no scheme. */
   readonly insecureTransport: boolean;
 }
 
@@ -61,7 +61,7 @@ export function tlsChoiceOf(flags: FlagValues): TlsChoice {
   };
 }
 
-/** The same for a connection that is no gRPC. Throws CtlFailure. */
+/** Returns the TLS options for a plain HTTPS request. Throws CtlFailure. */
 export function clientTlsOf(tls: TlsChoice): ConnectionOptions {
   const [ca, cert, key] = [read(tls.caFile), read(tls.certFile), read(tls.keyFile)];
   return {
@@ -72,7 +72,7 @@ export function clientTlsOf(tls: TlsChoice): ConnectionOptions {
   };
 }
 
-/** How a member is spoken to: its address decides, and where that says nothing, whether there is anything about TLS among the flags. */
+/** Chooses between TLS and plaintext by the endpoint's scheme. Without a scheme, the TLS flags decide. */
 export function credentialsFor({ isSecure }: Endpoint, tls: TlsChoice): ChannelCredentials {
   const { caFile, certFile, keyFile, skipsVerification, insecureTransport } = tls;
   const files = { ca: read(caFile), cert: read(certFile), key: read(keyFile) };
@@ -115,29 +115,29 @@ export interface ChannelOptions {
   readonly keepaliveTimeoutMs: number;
 }
 
-/** What can be ended. */
+/** A gRPC call or stream. */
 interface Cancellable {
   cancel(): void;
 }
 
-/** A gRPC status as the member's answer. */
+/** Converts a gRPC status to an error response. */
 export function errorOf(failure: object): ErrorResponse {
   const error = failure as { readonly code?: number; readonly details?: string };
   const code = (error.code ?? grpcCodes.UNKNOWN) as GrpcCode;
   return { kind: 'error', code, message: error.details ?? '' };
 }
 
-/** Between attempts to connect; etcd's own client begins with the same order of time. */
+/** The initial reconnect backoff, similar to that of etcd's client. */
 const reconnectMs = 100;
 const reconnectMsMax = 1000;
 
-/** Who asks more often is taken for a nuisance: etcd ends such a connection, and Go's client never goes below this either. */
+/** etcd closes connections that ping too often. Go's client has the same minimum. */
 const keepaliveMsMin = 10_000;
 
-/** What gRPC itself has to say of its connections is for those who look for its faults (--debug). */
+/** Turns off grpc-js's own logging. Skipped with --debug. */
 export function silenceGrpc(): void {
   setLogVerbosity(logVerbosity.NONE);
-  // gRPC names the server in TLS even where that is an address, and Node finds so for everybody to read.
+  // grpc-js sets the TLS server name even for an IP address, which makes Node print a deprecation warning.
   process.noDeprecation = true;
 }
 
@@ -145,7 +145,7 @@ export function silenceGrpc(): void {
 export class Channel {
   private readonly client: GrpcClient;
   private readonly dialTimeoutMs: number;
-  private readonly underWay = new Set<Cancellable>();
+  private readonly activeCalls = new Set<Cancellable>();
 
   constructor(options: ChannelOptions) {
     this.dialTimeoutMs = options.dialTimeoutMs;
@@ -161,11 +161,11 @@ export class Channel {
     });
   }
 
-  /** Calls back with true when there is a connection, with false when the attempt to make one failed or took too long. */
+  /** Calls `done` with true once connected, or with false if the attempt fails or times out. */
   connect(done: (connected: boolean) => void): void {
     const channel = this.client.getChannel();
     const deadline = Date.now() + this.dialTimeoutMs;
-    const look = (isFirst: boolean): void => {
+    const check = (isFirst: boolean): void => {
       const state = channel.getConnectivityState(true);
       if (state === connectivityState.READY) done(true);
       else if (
@@ -176,18 +176,18 @@ export class Channel {
       else if (state === connectivityState.TRANSIENT_FAILURE) setImmediate(done, false);
       else
         channel.watchConnectivityState(state, deadline, (error) => {
-          if (error === undefined || error === null) look(false);
+          if (error === undefined || error === null) check(false);
           else done(false);
         });
     };
-    look(true);
+    check(true);
   }
 
   unary<Request, Response>(
     rpc: Rpc<Request, Response>,
     request: Request,
     token: ByteString | undefined,
-    done: (answer: Response | ErrorResponse, failed: boolean) => void,
+    done: (result: Response | ErrorResponse, failed: boolean) => void,
   ): void {
     const { path, requestSerialize, responseDeserialize } = methodOf(rpc, 'unary');
     const call = this.client.makeUnaryRequest(
@@ -197,12 +197,12 @@ export class Channel {
       request,
       metadataOf(token),
       (error, response) => {
-        this.underWay.delete(call);
+        this.activeCalls.delete(call);
         if (error !== null) done(errorOf(error), true);
         else done(response as Response, false);
       },
     );
-    this.underWay.add(call);
+    this.activeCalls.add(call);
   }
 
   duplex<Request, Response>(
@@ -211,7 +211,7 @@ export class Channel {
   ): ClientDuplexStream<Request, Response> {
     const { path, requestSerialize, responseDeserialize } = methodOf(rpc, 'bothStream');
     const metadata = metadataOf(token);
-    // A member that is cut off from its leader is to say so rather than to keep silent (clientv3: WithRequireLeader).
+    // Make a member that has lost its leader end the stream instead of hanging (clientv3: WithRequireLeader).
     metadata.set('hasleader', 'true');
     return this.keep(
       this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata),
@@ -236,17 +236,17 @@ export class Channel {
   }
 
   private keep<Call extends Cancellable & NodeJS.EventEmitter>(call: Call): Call {
-    this.underWay.add(call);
-    const forget = (): void => void this.underWay.delete(call);
+    this.activeCalls.add(call);
+    const forget = (): void => void this.activeCalls.delete(call);
     call.on('end', forget);
-    // Also heard by who uses the stream; one that was ended here has nobody else who listens.
+    // This listener also prevents an unhandled 'error' event when `close` cancels the stream.
     call.on('error', forget);
     return call;
   }
 
   close(): void {
-    for (const call of this.underWay) call.cancel();
-    this.underWay.clear();
+    for (const call of this.activeCalls) call.cancel();
+    this.activeCalls.clear();
     this.client.close();
   }
 }

@@ -1,14 +1,14 @@
 /**
- * Work on a data directory that no member uses: making one from a snapshot, and rewriting a database without its free pages.
+ * Offline operations on a data directory: restoring a snapshot and defragmenting.
  *
- * A restored member begins a new cluster: with new ids, a log that adds the members, a snapshot of that, and the old database. Each step waits until
- * the one before is on the disk, so that what names something never comes before it:
+ * A restored member starts a new cluster with new ids and the old database. Each step is synced before the
+ * next one starts, so that nothing on disk refers to data that is not durable yet:
  *
- *     1  member/, member/snap/       the directories
- *     2  member/snap/db              the database; then, in it: no old members, and the index of the new log's last entry as applied
- *     3  member/wal/                 one entry for each new member
- *     4  member/snap/*.snap          a snapshot as of the last of these entries
- *     5  member/wal/                 the mark that the log goes on from this snapshot
+ *     1  member/, member/snap/   the directories
+ *     2  member/snap/db          the database, without the old members and with a new consistent index
+ *     3  member/wal/             one entry that adds each new member
+ *     4  member/snap/*.snap      a snapshot at the last of these entries
+ *     5  member/wal/             the record of that snapshot
  */
 import { mkdirSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -38,10 +38,10 @@ export interface NamedPeer {
 }
 
 interface Restore {
-  /** Whole and checked. */
+  /** The complete, verified database file. */
   readonly database: Uint8Array;
   readonly dataDirectory: string;
-  /** Absent: in the data directory. */
+  /** Empty for the default location inside the data directory. */
   readonly walDirectory: string;
   readonly name: string;
   readonly cluster: readonly NamedPeer[];
@@ -49,13 +49,13 @@ interface Restore {
 }
 
 const steps = { wal: 1, publisher: 2, backend: 3 } as const;
-/** The new cluster's only term so far. */
+/** The new cluster's first term. */
 const term = 1;
 const indexKey = fromText('consistent_index');
 
 /**
- * Writes a data directory whose member begins a new cluster with the database's contents: new ids, a log that adds the members, a snapshot of
- * that, and the database, in which the old members are no more (etcdctl snapshot restore). The directories must not exist.
+ * Writes a data directory that starts a new cluster with the database's contents (etcdctl snapshot restore).
+ * The directories must not exist.
  */
 export async function restoreSnapshot(restore: Restore): Promise<void> {
   const ids = new NodeIdTable();
@@ -78,9 +78,9 @@ export async function restoreSnapshot(restore: Restore): Promise<void> {
   await writeLog(restore, metadata, members, ids);
 }
 
-/** The database with the position in the new log, and without the members of the old one. */
+/** Writes the database, removes the old members from it and sets its consistent index to `index`. */
 async function writeDatabase(root: string, database: Uint8Array, index: number): Promise<void> {
-  const settled = new SettledDisk(root);
+  const settled = new AwaitableDisk(root);
   const { disk } = settled;
   try {
     disk.makeDirectory(memberDirectory);
@@ -114,13 +114,13 @@ function removeAll(tx: BatchTx, bucket: ByteString): void {
 function setPosition(tx: BatchTx, index: number): void {
   tx.createBucket(Buckets.meta);
   tx.put(Buckets.meta, indexKey, bigEndian64(index));
-  // Since 3.5 the term and the configuration stand there, too; those found are the old cluster's.
+  // etcd 3.5 and later also store the term and ConfState here. Those values belong to the old cluster.
   const termKey = fromText('term');
   if (tx.get(Buckets.meta, termKey) !== undefined) tx.put(Buckets.meta, termKey, bigEndian64(term));
   tx.delete(Buckets.meta, fromText('confState'));
 }
 
-/** The log, and the snapshot from which it is read: first its file, then the mark in the log. */
+/** Writes the WAL entries, then the snapshot file, then the snapshot's WAL record. */
 async function writeLog(
   { dataDirectory, walDirectory }: Restore,
   metadata: Uint8Array,
@@ -130,7 +130,7 @@ async function writeLog(
   const place = walDirectory === '' ? `${dataDirectory}/member/wal` : walDirectory;
   const root = dirname(place);
   mkdirSync(root, { recursive: true, mode: 0o700 });
-  const [logs, snaps] = [new SettledDisk(root), new SettledDisk(dataDirectory)];
+  const [logs, snaps] = [new AwaitableDisk(root), new AwaitableDisk(dataDirectory)];
   const index = members.length;
   try {
     const wal = Wal.create(logs.disk, basename(place), metadata, { stepToken: steps.wal, ids });
@@ -169,16 +169,16 @@ function snapshotOf(members: readonly ClusterMember[], ids: NodeIdTable): Snapsh
 }
 
 const stepToken = 1;
-/** Between two looks whether somebody still has the directory. */
-const lookMs = 200;
+/** How often to retry the directory lock. */
+const lockRetryMs = 200;
 
 function notDefragmented(directory: string, reason: string): CtlFailure {
   return new CtlFailure(ctlExit.error, `Failed to defragment etcd data[${directory}] (${reason})`);
 }
 
 /**
- * Rewrites the database of a data directory that nobody uses without its free pages. Waits as long as somebody does, which `onWait` is told once.
- * Rejects with CtlFailure.
+ * Defragments the database of an offline data directory. If the directory is locked, calls `onWait` once and
+ * waits. Rejects with CtlFailure.
  */
 export async function defragmentDirectory(directory: string, onWait: (path: string) => void): Promise<void> {
   const path = join(directory, dbPath);
@@ -190,8 +190,8 @@ export async function defragmentDirectory(directory: string, onWait: (path: stri
   let lock = takeLock(directory);
   if (lock === null) onWait(path);
   for (; lock === null; lock = takeLock(directory))
-    await new Promise((resolve) => setTimeout(resolve, lookMs));
-  const settled = new SettledDisk(directory);
+    await new Promise((resolve) => setTimeout(resolve, lockRetryMs));
+  const settled = new AwaitableDisk(directory);
   try {
     const backend = Backend.open(settled.disk, dbPath, { stepToken });
     settled.add(backend);
@@ -206,7 +206,7 @@ export async function defragmentDirectory(directory: string, onWait: (path: stri
   }
 }
 
-/** Null: somebody has it. */
+/** Returns null if another process holds the lock. */
 function takeLock(directory: string): DataLock | null {
   try {
     return DataLock.take(directory);
@@ -217,13 +217,13 @@ function takeLock(directory: string): DataLock | null {
   }
 }
 
-/** Takes completed syncs of its own: a log, a publisher of files, a database. */
+/** A component that handles its own sync completions: a WAL, a file publisher or a backend. */
 interface Stepper {
   onDisk(token: Token): boolean;
 }
 
-/** A real directory for parts of a member that work step by step, and for whoever waits until all of it is durable. */
-class SettledDisk {
+/** Wraps a `DirectoryDisk` so that callers can await the core's callback-driven storage components. */
+class AwaitableDisk {
   readonly disk: DirectoryDisk;
   private readonly steppers: Stepper[] = [];
   private readonly waiting = new Map<Token, { resolve: () => void; reject: (error: Error) => void }>();
@@ -250,7 +250,10 @@ class SettledDisk {
     waiter?.resolve();
   }
 
-  /** Resolves when what `submit` asks for under this token is durable. Rejects with CtlFailure. */
+  /**
+   * Calls `submit` with a fresh token and resolves when the sync for that token completes. Rejects with
+   * CtlFailure.
+   */
   durable(submit: (token: Token) => void): Promise<void> {
     const token = this.nextToken++;
     return new Promise((resolve, reject) => {

@@ -1,4 +1,7 @@
-/** What is asked of each endpoint on its own: `endpoint health`, `status` and `hashkv`, `defrag` and `move-leader`. */
+/**
+ * Commands that address each endpoint separately: `endpoint health`, `status` and `hashkv`, `defrag` and
+ * `move-leader`.
+ */
 import { errors } from '../../core/api/errors.ts';
 import { quote } from '../../core/api/json.ts';
 import * as schema from '../../core/api/maintenance.ts';
@@ -10,14 +13,14 @@ import { defragmentDirectory } from './data_directory.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, int64Flag, textFlag } from './flags.ts';
 import { parseUint64 } from './go_values.ts';
-import { fieldLine, headerFields, join, lines, quotedFieldLine, type Shown, tableOf } from './output.ts';
+import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, tableOf } from './output.ts';
 import { messageToGoJson } from './go_json.ts';
 import { goDuration, hexId, humanBytes } from './go_format.ts';
-import { readValue } from './words.ts';
+import { readValue } from './arguments.ts';
 
-const clusterFlag = boolFlag('cluster', 'all endpoints that the members tell of');
+const clusterFlag = boolFlag('cluster', 'use all endpoints from the member list');
 
-/** --endpoints, or those that the members tell of. */
+/** Returns --endpoints or, with --cluster, the client URLs of all members. */
 async function endpointsOf(ctl: Ctl): Promise<readonly string[]> {
   if (!ctl.flags.isSet('cluster')) return ctl.endpoints;
   const client = await ctl.connect();
@@ -25,12 +28,12 @@ async function endpointsOf(ctl: Ctl): Promise<readonly string[]> {
   return members.flatMap(({ clientURLs }) => clientURLs.map(toText));
 }
 
-/** Asks one endpoint and no other. */
-async function callOne<Answer>(
+/** Calls one endpoint, without failover. */
+async function callOne<Result>(
   ctl: Ctl,
   endpoint: string,
-  use: (client: CtlClient) => Promise<Answer>,
-): Promise<Answer> {
+  use: (client: CtlClient) => Promise<Result>,
+): Promise<Result> {
   const client = await ctl.connect({ endpoints: [endpoint] });
   try {
     return await use(client);
@@ -39,32 +42,34 @@ async function callOne<Answer>(
   }
 }
 
-/** Asks one after the other; failures go to stderr; `failure` is the last one. */
-async function callEach<Answer>(
+/** Calls each endpoint in turn and prints failures to stderr. `failure` is the last error message. */
+async function callEach<Result>(
   ctl: Ctl,
   failureText: (endpoint: string) => string,
-  use: (client: CtlClient, endpoint: string) => Promise<Answer>,
-): Promise<{ readonly answers: readonly Answer[]; readonly failure: string | null }> {
-  const answers: Answer[] = [];
+  use: (client: CtlClient, endpoint: string) => Promise<Result>,
+): Promise<{ readonly results: readonly Result[]; readonly failure: string | null }> {
+  const results: Result[] = [];
   let failure: string | null = null;
   for (const endpoint of await endpointsOf(ctl)) {
     try {
-      answers.push(await callOne(ctl, endpoint, (client) => use(client, endpoint)));
+      results.push(await callOne(ctl, endpoint, (client) => use(client, endpoint)));
     } catch (error) {
       if (!(error instanceof CallFailure || error instanceof CtlFailure)) throw error;
       failure = error.message;
       ctl.io.err(`${failureText(endpoint)} (${error.message})\n`);
     }
   }
-  return { answers, failure };
+  return { results, failure };
 }
 
-/** Everything was told already, but for `more`. */
+/**
+ * Exits with an error if any endpoint failed. Prints only `more`, since the failures are already on stderr.
+ */
 function endsWith(failure: string | null, more = ''): void {
   if (failure !== null) throw new CtlFailure(ctlExit.error, more);
 }
 
-/** Healthy is who can read what a majority knows; that it may not is as good. */
+/** An endpoint is healthy if a linearizable read succeeds or fails with "permission denied". */
 async function healthOf(ctl: Ctl, endpoint: string): Promise<EndpointHealth> {
   const started = performance.now();
   let error = '';
@@ -80,14 +85,14 @@ async function healthOf(ctl: Ctl, endpoint: string): Promise<EndpointHealth> {
 const endpointHealth: CtlCommand = {
   name: 'endpoint health',
   usage: '[flags]',
-  summary: 'tells which endpoints work',
+  summary: 'checks the health of each endpoint',
   flags: [clusterFlag],
   async run(ctl) {
     const list: EndpointHealth[] = [];
-    // In the order in which they answer.
-    const look = async (endpoint: string): Promise<void> => void list.push(await healthOf(ctl, endpoint));
-    await Promise.all((await endpointsOf(ctl)).map(look));
-    ctl.show(shownHealth(list));
+    // Like etcdctl, list the endpoints in the order they respond.
+    const check = async (endpoint: string): Promise<void> => void list.push(await healthOf(ctl, endpoint));
+    await Promise.all((await endpointsOf(ctl)).map(check));
+    ctl.show(healthOutput(list));
     if (ctl.flags.text('write-out') === 'simple') for (const one of list) ctl.io.err(`${healthLine(one)}\n`);
     if (list.some(({ error }) => error !== '')) throw new CtlFailure(ctlExit.error, 'unhealthy cluster');
   },
@@ -97,15 +102,15 @@ const endpointStatus: CtlCommand = {
   name: 'endpoint status',
   usage: '[flags]',
   summary:
-    'tells of each endpoint: id, version, size of the database, leader or not, learner or not, term, index, applied index, errors',
+    "prints each endpoint's id, version, database size, leader and learner status, term, index, applied index and errors",
   flags: [clusterFlag],
   async run(ctl) {
-    const { answers, failure } = await callEach(
+    const { results, failure } = await callEach(
       ctl,
       (endpoint) => `Failed to get the status of endpoint ${endpoint}`,
       async (client, endpoint) => ({ endpoint, status: await client.call('status', {}) }),
     );
-    ctl.show(shownStatus(answers));
+    ctl.show(statusOutput(results));
     endsWith(failure);
   },
 };
@@ -113,16 +118,16 @@ const endpointStatus: CtlCommand = {
 const hashKv: CtlCommand = {
   name: 'endpoint hashkv',
   usage: '[flags]',
-  summary: 'prints the hash of all pairs of each endpoint, which must be equal',
+  summary: "prints each endpoint's key-value store hash; all hashes should match",
   flags: [clusterFlag, int64Flag('rev', 'up to this revision; 0: all')],
   async run(ctl) {
     const revision = ctl.flags.count('rev');
-    const { answers, failure } = await callEach(
+    const { results, failure } = await callEach(
       ctl,
       (endpoint) => `Failed to get the hash of endpoint ${endpoint}`,
       async (client, endpoint) => ({ endpoint, hash: await client.call('hash_kv', { revision }) }),
     );
-    ctl.show(shownHashes(answers));
+    ctl.show(hashesOutput(results));
     endsWith(failure, failure ?? '');
   },
 };
@@ -131,8 +136,8 @@ const defrag: CtlCommand = {
   name: 'defrag',
   usage: '[flags]',
   summary:
-    'rewrites the database of each endpoint, or of a directory that nobody uses, without its free pages',
-  flags: [clusterFlag, textFlag('data-dir', 'the data directory of a member that does not run')],
+    'defragments the database of each endpoint, or of an offline data directory',
+  flags: [clusterFlag, textFlag('data-dir', 'the data directory of a stopped member')],
   async run(ctl) {
     const directory = ctl.flags.text('data-dir');
     if (directory !== '') {
@@ -147,7 +152,7 @@ const defrag: CtlCommand = {
       (endpoint) => `Failed to defragment etcd member[${endpoint}]`,
       async (client, endpoint) => {
         await client.call('defragment', {});
-        ctl.say(`Finished defragmenting etcd member[${endpoint}]`);
+        ctl.println(`Finished defragmenting etcd member[${endpoint}]`);
       },
     );
     endsWith(failure);
@@ -157,7 +162,7 @@ const defrag: CtlCommand = {
 const moveLeader: CtlCommand = {
   name: 'move-leader',
   usage: 'MEMBER',
-  summary: 'makes another member the leader; one of the endpoints must be the present one',
+  summary: 'transfers leadership to MEMBER; the endpoints must include the current leader',
   async run(ctl, { words: [text, ...more] }) {
     if (text === undefined || more.length > 0) throw badArgs('move-leader command needs 1 argument');
     const targetID = readValue(() => parseUint64(text, 16), badArgs);
@@ -165,7 +170,7 @@ const moveLeader: CtlCommand = {
       const { header, leader } = await callOne(ctl, endpoint, (client) => client.call('status', {}));
       if (leader !== header.member_id) continue;
       await callOne(ctl, endpoint, (client) => client.call('move_leader', { targetID }));
-      ctl.say(`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`);
+      ctl.println(`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`);
       return;
     }
     throw badArgs(`no leader endpoint given at [${ctl.endpoints.join(' ')}]`);
@@ -183,12 +188,12 @@ export const endpointCommands: readonly CtlCommand[] = [
 interface EndpointHealth {
   readonly endpoint: string;
   readonly tookMs: number;
-  /** Empty: it is healthy. */
+  /** Empty if the endpoint is healthy. */
   readonly error: string;
 }
 
-/** The simple form stands on stderr, as etcdctl has it: `healthLine`. */
-function shownHealth(list: readonly EndpointHealth[]): Shown {
+/** As in etcdctl, the simple format goes to stderr instead (see `healthLine`). */
+function healthOutput(list: readonly EndpointHealth[]): CtlOutput {
   return {
     simple: () => emptyByteString,
     json: () => `[${list.map(healthJson).join(',')}]`,
@@ -278,7 +283,7 @@ const statusHeadings = [
   'Errors',
 ];
 
-function shownStatus(list: readonly EndpointStatus[]): Shown {
+function statusOutput(list: readonly EndpointStatus[]): CtlOutput {
   const json = ({ endpoint, status }: EndpointStatus): string =>
     `{"Endpoint":${quote(endpoint)},"Status":${messageToGoJson(schema.statusResponse, status)}}`;
   return {
@@ -294,7 +299,7 @@ interface EndpointHash {
   readonly hash: HashKVResponse;
 }
 
-function shownHashes(list: readonly EndpointHash[]): Shown {
+function hashesOutput(list: readonly EndpointHash[]): CtlOutput {
   const json = ({ endpoint, hash }: EndpointHash): string =>
     `{"Endpoint":${quote(endpoint)},"HashKV":${messageToGoJson(schema.hashKVResponse, hash)}}`;
   const rows = list.map(({ endpoint, hash }) => [endpoint, String(hash.hash)]);

@@ -1,6 +1,6 @@
 import { reasonOf } from '../../core/serve/config/errors.ts';
 
-/** How a command ends: etcdctl's exit codes. */
+/** etcdctl's exit codes. */
 export const ctlExit = {
   success: 0,
   error: 1,
@@ -12,7 +12,7 @@ export const ctlExit = {
   badArgs: 128,
 } as const;
 
-/** Ends a command: the text goes to stderr after "Error: ", the code to whoever started it. */
+/** Ends a command with an exit code. The message is printed to stderr after "Error: ". */
 export class CtlFailure extends Error {
   override readonly name = 'CtlFailure';
   readonly code: number;
@@ -27,7 +27,7 @@ export function badArgs(message: string): CtlFailure {
   return new CtlFailure(ctlExit.badArgs, message);
 }
 
-const systemWords: Readonly<Record<string, string>> = {
+const errnoMessages: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',
   EEXIST: 'file exists',
@@ -36,8 +36,8 @@ const systemWords: Readonly<Record<string, string>> = {
   ENOSPC: 'no space left on device',
 };
 
-/** A failed operation on a file, in Go's form: `open PATH: no such file or directory`. */
+/** Formats a file error as Go does: `open PATH: no such file or directory`. */
 export function fileReason(operation: string, path: string, error: unknown): string {
   const code = (error as NodeJS.ErrnoException | null)?.code ?? '';
-  return `${operation} ${path}: ${systemWords[code] ?? (code === '' ? reasonOf(error) : code)}`;
+  return `${operation} ${path}: ${errnoMessages[code] ?? (code === '' ? reasonOf(error) : code)}`;
 }

@@ -1,61 +1,61 @@
-/** Flags as etcdctl reads them (pflag): the global ones, the command line and the environment. */
+/** Parses flags and environment variables as etcdctl does (pflag), and defines the global flags. */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { ValueError, parseInt64, parseBool, parseDuration } from './go_values.ts';
 
-/** How a flag's value is written; Go's names of the types. */
+/** The type of a flag's value, by its pflag name. */
 type FlagKind = 'bool' | 'int' | 'int64' | 'string' | 'stringSlice' | 'duration';
 
 export interface FlagSpec {
   readonly name: string;
   readonly kind: FlagKind;
-  /** One letter, or none. */
+  /** The one-letter shorthand, if any. */
   readonly short?: string;
-  /** In the form of the command line. */
-  readonly standard: string;
+  /** The default, in command-line syntax. */
+  readonly defaultValue: string;
   readonly help: string;
 }
 
-function flagOf(kind: FlagKind, standardOf: string) {
-  return (name: string, help: string, standard: string = standardOf): FlagSpec => ({
+function faultLabel(kind: FlagKind, kindDefault: string) {
+  return (name: string, help: string, defaultValue: string = kindDefault): FlagSpec => ({
     name,
     kind,
-    standard,
+    defaultValue,
     help,
   });
 }
 
-export const boolFlag = flagOf('bool', 'false');
-export const textFlag = flagOf('string', '');
-export const int64Flag = flagOf('int64', '0');
-export const intFlag = flagOf('int', '0');
-const durationFlag = flagOf('duration', '0s');
-const listFlag = flagOf('stringSlice', '');
+export const boolFlag = faultLabel('bool', 'false');
+export const textFlag = faultLabel('string', '');
+export const int64Flag = faultLabel('int64', '0');
+export const intFlag = faultLabel('int', '0');
+const durationFlag = faultLabel('duration', '0s');
+const listFlag = faultLabel('stringSlice', '');
 
-/** Flags that every command takes: etcdctl 3.4's. */
+/** etcdctl 3.4's global flags, which every command accepts. */
 export const globalFlags: readonly FlagSpec[] = [
-  textFlag('cacert', 'certificate authorities that servers are verified with (PEM)'),
-  textFlag('cert', 'the certificate of this client (PEM)'),
-  durationFlag('command-timeout', 'how long a short command may take', '5s'),
-  boolFlag('debug', 'tell more of the connections on stderr'),
-  durationFlag('dial-timeout', 'how long making a connection may take', '2s'),
-  { ...textFlag('discovery-srv', 'the domain whose SRV records name the endpoints'), short: 'd' },
-  textFlag('discovery-srv-name', 'the service name in those records'),
-  listFlag('endpoints', 'where the members serve clients', '127.0.0.1:2379'),
-  { ...boolFlag('help', 'tell about the command'), short: 'h' },
-  boolFlag('hex', 'print keys and values byte by byte in hex'),
-  boolFlag('insecure-discovery', 'take SRV records of members without TLS', 'true'),
-  boolFlag('insecure-skip-tls-verify', 'take any certificate of a server (for tests)'),
-  boolFlag('insecure-transport', 'no TLS for endpoints that do not say https', 'true'),
-  durationFlag('keepalive-time', 'how long a connection may be silent until it is tried', '2s'),
-  durationFlag('keepalive-timeout', 'how long the answer to that may take', '6s'),
-  textFlag('key', 'the key of --cert (PEM)'),
-  textFlag('password', 'the password of --user, which then must hold none'),
-  textFlag('user', 'NAME or NAME:PASSWORD; without a password it is asked for'),
+  textFlag('cacert', 'CA bundle for verifying servers (PEM)'),
+  textFlag('cert', 'client certificate (PEM)'),
+  durationFlag('command-timeout', 'timeout for short commands', '5s'),
+  boolFlag('debug', 'log connection details to stderr'),
+  durationFlag('dial-timeout', 'timeout for connecting', '2s'),
+  { ...textFlag('discovery-srv', 'domain to query for SRV records (not supported)'), short: 'd' },
+  textFlag('discovery-srv-name', 'service name for SRV discovery'),
+  listFlag('endpoints', 'client URLs of the members', '127.0.0.1:2379'),
+  { ...boolFlag('help', 'print help for the command'), short: 'h' },
+  boolFlag('hex', 'print keys and values in hex'),
+  boolFlag('insecure-discovery', 'accept SRV records without TLS', 'true'),
+  boolFlag('insecure-skip-tls-verify', 'skip server certificate verification (for tests)'),
+  boolFlag('insecure-transport', 'disable TLS for endpoints without a scheme', 'true'),
+  durationFlag('keepalive-time', 'idle time before a keepalive ping', '2s'),
+  durationFlag('keepalive-timeout', 'timeout for a keepalive ping', '6s'),
+  textFlag('key', 'private key for --cert (PEM)'),
+  textFlag('password', 'password for --user, which must then be only a name'),
+  textFlag('user', 'NAME or NAME:PASSWORD; prompts if the password is missing'),
   { ...textFlag('write-out', 'simple, fields, json, table or protobuf', 'simple'), short: 'w' },
 ];
 
-/** What was given for the flags of one command; those that were not given have their standard value. */
+/** One command's parsed flags. A flag that was not given has its default value. */
 export class FlagValues {
   private readonly specs: ReadonlyMap<string, FlagSpec>;
   private readonly given = new Map<string, string>();
@@ -72,7 +72,7 @@ export class FlagValues {
     return [...this.specs.values()];
   }
 
-  /** Takes a value from the command line or the environment; one for a list is added to it. Throws ValueError. */
+  /** Sets a flag, or appends to a list flag. Throws ValueError. */
   set(spec: FlagSpec, text: string): void {
     if (spec.kind === 'bool') parseBool(text);
     if (spec.kind === 'int' || spec.kind === 'int64') parseInt64(text);
@@ -87,20 +87,20 @@ export class FlagValues {
 
   text(name: string): string {
     const spec = this.specs.get(name);
-    assert(spec !== undefined, `there is no flag --${name}`);
-    return this.given.get(name) ?? spec.standard;
+    assert(spec !== undefined, `unknown flag --${name}`);
+    return this.given.get(name) ?? spec.defaultValue;
   }
 
   isSet(name: string): boolean {
     return parseBool(this.text(name));
   }
 
-  /** All 64 bits. */
+  /** Returns the full 64-bit value. */
   integer(name: string): bigint {
     return parseInt64(this.text(name));
   }
 
-  /** An integer that counts something: beyond 2^53 it is as good as 2^53. */
+  /** Returns the value clamped to the safe integer range. */
   count(name: string): number {
     const value = this.integer(name);
     const max = BigInt(Number.MAX_SAFE_INTEGER);
@@ -118,7 +118,7 @@ export class FlagValues {
   }
 }
 
-/** The same, with an error that names the flag. */
+/** Like `FlagValues.set`, but the error names the flag. */
 function setFlag(values: FlagValues, spec: FlagSpec, text: string): void {
   try {
     values.set(spec, text);
@@ -129,18 +129,19 @@ function setFlag(values: FlagValues, spec: FlagSpec, text: string): void {
   }
 }
 
-/** What is left of a command line when the flags are taken out. */
-interface Words {
+/** The arguments that remain after the flags are removed. */
+interface PositionalArguments {
   readonly words: readonly string[];
-  /** How many of them stand before `--`; all, if there is none. */
+  /** The number of positional arguments before `--`, or all of them if there is no `--`. */
   readonly beforeDash: number;
 }
 
 /**
- * Reads flags as etcdctl does (pflag): `--name value`, `--name=value`, `-x value`, `-xvalue`, booleans alone, also between words and several
- * letters in one; everything after `--` is a word. Throws ValueError.
+ * Parses flags as pflag does: `--name value`, `--name=value`, `-x value`, `-xvalue`, bare booleans and
+ * combined shorthands. Flags may appear between positional arguments. Everything after `--` is positional.
+ * Throws ValueError.
  */
-export function parseFlags(args: readonly string[], values: FlagValues): Words {
+export function parseFlags(args: readonly string[], values: FlagValues): PositionalArguments {
   const words: string[] = [];
   for (let at = 0; at < args.length; at++) {
     const arg = args[at] as string;
@@ -155,7 +156,7 @@ export function parseFlags(args: readonly string[], values: FlagValues): Words {
   return { words, beforeDash: words.length };
 }
 
-/** Returns how many of the following words were its value. */
+/** Returns the number of following arguments that the flag consumed. */
 function parseLong(arg: string, following: string | undefined, values: FlagValues): 0 | 1 {
   const equals = arg.indexOf('=');
   const name = equals < 0 ? arg.slice(2) : arg.slice(2, equals);
@@ -201,8 +202,11 @@ function parseShort(arg: string, following: string | undefined, values: FlagValu
   return 0;
 }
 
-/** Finds the words that are no flags and no values of `known` ones: among them is the command. An unknown flag counts as one with a value. */
-export function wordPositions(args: readonly string[], known: readonly FlagSpec[]): readonly number[] {
+/**
+ * Returns the indexes of the positional arguments, which include the command name. Assumes that an unknown
+ * flag takes a value.
+ */
+export function positionalIndexes(args: readonly string[], known: readonly FlagSpec[]): readonly number[] {
   const takesNone = (test: (spec: FlagSpec) => boolean): boolean => known.find(test)?.kind === 'bool';
   const positions: number[] = [];
   for (let at = 0; at < args.length; at++) {
@@ -218,12 +222,13 @@ export function wordPositions(args: readonly string[], known: readonly FlagSpec[
 }
 
 const prefix = 'ETCDCTL_';
-/** Read elsewhere: the API's version, and what `watch` watches. */
+/** Variables that are not flags: the API version and the keys for `watch`. */
 const others = ['ETCDCTL_API', 'ETCDCTL_WATCH_KEY', 'ETCDCTL_WATCH_RANGE_END'];
 
 /**
- * Global flags from the environment: ETCDCTL_DIAL_TIMEOUT is --dial-timeout. One that is given in both places is refused, as etcdctl does;
- * values are not shown, since some are secret. Returns what a person should know. Throws ValueError.
+ * Sets global flags from the environment: ETCDCTL_DIAL_TIMEOUT sets --dial-timeout. Like etcdctl, it rejects
+ * a flag that is set in both places. Returns warnings, which omit the values because they may be secret.
+ * Throws ValueError.
  */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

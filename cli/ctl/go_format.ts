@@ -14,7 +14,7 @@ const shortEscapes: ReadonlyMap<number, string> = new Map([
 ]);
 const printable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
-/** The bytes between quotes as Go's %q writes them: what is not printable is escaped, byte by byte where it is no UTF-8. */
+/** Quotes bytes as Go's %q does. Escapes unprintable characters and invalid UTF-8. */
 export function goQuote(bytes: ByteString): ByteString {
   let out = '"';
   for (let at = 0; at < bytes.length;) {
@@ -29,7 +29,7 @@ export function goQuote(bytes: ByteString): ByteString {
   return `${out}"` as ByteString;
 }
 
-/** How many bytes the character has that begins here; 1 if none does. */
+/** Returns the length of the UTF-8 sequence at `at`, or 1 if it is invalid. */
 function sequenceLength(bytes: ByteString, at: number): number {
   const first = bytes.charCodeAt(at);
   const length = first < 0xc2 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 1;
@@ -51,7 +51,7 @@ function hexByte(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, '0')}`;
 }
 
-/** `\x66\x6f`: every byte in hex, for --hex. */
+/** Escapes every byte, as in `\x66\x6f`, for --hex. */
 export function allHex(bytes: ByteString): ByteString {
   let out = '';
   for (let at = 0; at < bytes.length; at++) out += hexByte(bytes.charCodeAt(at));
@@ -63,14 +63,14 @@ export function hexId(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
 
-/** A lease's id: always 16 digits. */
+/** Formats a lease id as 16 hex digits. */
 export function leaseHex(id: bigint): string {
   return hexId(id).padStart(16, '0');
 }
 
 const sizeUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'] as const;
 
-/** A size for people: steps of 1000, two digits (go-humanize). */
+/** Formats a size in SI units as go-humanize does. */
 export function humanBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   let unit = 0;
@@ -86,7 +86,7 @@ function halfToEven(value: number): number {
   return Math.round(value);
 }
 
-/** A duration in Go's form, such as `1.5s`, `2.25ms`. */
+/** Formats a duration as Go does, such as `1.5s` or `2.25ms`. */
 export function goDuration(ms: number): string {
   const ns = Math.round(ms * 1e6);
   if (ns === 0) return '0s';

@@ -6,14 +6,15 @@ import { type ByteString, toText } from '../../core/base/bytes.ts';
 import { enumNumber } from '../../core/base/protobuf.ts';
 
 /**
- * A message as etcdctl prints it with `-w json`: Go's encoding/json on the generated structs. Other than the gateway's form, integers are
- * numbers, enums their numbers, and what is chosen in a oneof has the name of its Go type.
+ * Formats a message as etcdctl's `-w json` does, by applying encoding/json to the generated Go structs.
+ * Unlike in the gateway's JSON, integers and enums are numbers, and a oneof variant is named after its Go
+ * type.
  */
 export function messageToGoJson<T>(schema: MessageSchema<T>, value: T): string {
   return `{${goJsonMembers(schema, value).join(',')}}`;
 }
 
-/** The same without the braces, for Go structs that have another one embedded. */
+/** Returns the fields without the braces, for Go structs that embed another struct. */
 export function goJsonMembers<T>(schema: MessageSchema<T>, value: T): readonly string[] {
   const { toFields } = schema;
   const fields = toFields === undefined ? (value as unknown as RawMessage) : toFields(value);
@@ -28,7 +29,7 @@ export function goJsonMembers<T>(schema: MessageSchema<T>, value: T): readonly s
   return members;
 }
 
-/** `ResponseDeleteRange` of `response_delete_range`. */
+/** Converts `response_delete_range` to `ResponseDeleteRange`. */
 function goName(name: string): string {
   return name
     .split('_')

@@ -1,7 +1,7 @@
 /** Parses integers, booleans and durations with Go's syntax and error messages. */
-import { booleanWords } from '../../core/serve/config/flags.ts';
+import { booleanLiterals } from '../../core/serve/config/flags.ts';
 
-/** Why a text is no such value; the reader says what was expected. */
+/** A parse error, with Go's message. */
 export class ValueError extends Error {
   override readonly name = 'ValueError';
 }
@@ -40,7 +40,7 @@ export function parseUint64(text: string, radix: 10 | 16 = 10): bigint {
 
 /** Throws ValueError. */
 export function parseBool(text: string): boolean {
-  const value = booleanWords.get(text);
+  const value = booleanLiterals.get(text);
   if (value === undefined) throw new ValueError(`strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`);
   return value;
 }
@@ -56,7 +56,7 @@ const unitMs: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** Milliseconds of a text such as `1m30s` or `250ms`. Throws ValueError. */
+/** Parses a duration such as `1m30s` or `250ms` into milliseconds. Throws ValueError. */
 export function parseDuration(text: string): number {
   const sign = text.startsWith('-') ? -1 : 1;
   const body = text.replace(/^[+-]/, '');

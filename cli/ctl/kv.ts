@@ -1,4 +1,4 @@
-/** `put`, `get`, `del` and `compaction`: their requests, and how their responses are shown. */
+/** The `put`, `get`, `del` and `compaction` commands. */
 import * as schema from '../../core/api/kv.ts';
 import type {
   DeleteRangeRequest,
@@ -16,18 +16,18 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, type FlagValues, int64Flag, textFlag } from './flags.ts';
 import { parseInt64 } from './go_values.ts';
-import { fieldLine, headerFields, join, lines, pairFields, type Shown, shownMessage } from './output.ts';
+import { fieldLine, headerFields, join, lines, pairFields, type CtlOutput, messageOutput } from './output.ts';
 import { allHex } from './go_format.ts';
-import { bytesOfWord, keyRangeOf, leaseIdOf, readValue } from './words.ts';
+import { argumentBytes, keyRangeOf, leaseIdOf, readValue } from './arguments.ts';
 
 export const putFlags = [
-  boolFlag('ignore-lease', 'keep the lease that the key has'),
-  boolFlag('ignore-value', 'keep the value that the key has'),
+  boolFlag('ignore-lease', "keep the key's current lease"),
+  boolFlag('ignore-value', "keep the key's current value"),
   textFlag('lease', 'the lease to attach the key to, in hex', '0'),
-  boolFlag('prev-kv', 'print the pair as it was before'),
+  boolFlag('prev-kv', 'print the previous key-value pair'),
 ];
 
-/** Null: the value comes from the input. */
+/** The request has no `value` if it is to be read from stdin. */
 export function putRequestOf(words: readonly string[], flags: FlagValues): PutRequest & { key: string } {
   const [key, value] = words;
   const ignoreValue = flags.isSet('ignore-value');
@@ -35,8 +35,8 @@ export function putRequestOf(words: readonly string[], flags: FlagValues): PutRe
   if (ignoreValue && value !== undefined)
     throw badArgs("put command needs only 1 argument when 'ignore-value' is set");
   return {
-    key: bytesOfWord(key),
-    ...(value === undefined ? {} : { value: bytesOfWord(value) }),
+    key: argumentBytes(key),
+    ...(value === undefined ? {} : { value: argumentBytes(value) }),
     lease: leaseIdOf(flags.text('lease'), 'lease ID'),
     prev_kv: flags.isSet('prev-kv'),
     ignore_value: ignoreValue,
@@ -47,26 +47,26 @@ export function putRequestOf(words: readonly string[], flags: FlagValues): PutRe
 export const put: CtlCommand = {
   name: 'put',
   usage: '[flags] KEY [VALUE]',
-  summary: 'writes a key; without VALUE the value is read from the input. Behind -- words may begin with -',
+  summary: 'writes a key; reads VALUE from stdin if omitted. Put arguments that start with - after --',
   flags: putFlags,
   async run(ctl, { words }) {
     const request = putRequestOf(words, ctl.flags);
     const isComplete = request.value !== undefined || request.ignore_value === true;
     const whole = isComplete ? request : { ...request, value: await ctl.io.readAll() };
     const client = await ctl.connect();
-    ctl.show(shownPut(await client.call('put', whole)));
+    ctl.show(putOutput(await client.call('put', whole)));
   },
 };
 
 export const getFlags = [
-  textFlag('consistency', 'l: what a majority knows; s: what the member knows', 'l'),
-  boolFlag('from-key', 'all keys from KEY on'),
-  boolFlag('keys-only', 'no values'),
-  int64Flag('limit', 'at most so many pairs; 0: all'),
+  textFlag('consistency', 'l: linearizable; s: serializable', 'l'),
+  boolFlag('from-key', 'all keys greater than or equal to KEY'),
+  boolFlag('keys-only', 'omit the values'),
+  int64Flag('limit', 'maximum number of results; 0: no limit'),
   textFlag('order', 'ASCEND or DESCEND'),
   boolFlag('prefix', 'all keys that begin with KEY'),
-  boolFlag('print-value-only', 'no keys, in the simple form'),
-  int64Flag('rev', 'as of this revision; 0: now'),
+  boolFlag('print-value-only', 'omit the keys (simple format only)'),
+  int64Flag('rev', 'read at this revision; 0: latest'),
   textFlag('sort-by', 'CREATE, KEY, MODIFY, VALUE or VERSION'),
 ];
 
@@ -94,7 +94,8 @@ export function rangeRequestOf(words: readonly string[], flags: FlagValues): Ran
     ...range,
     limit: flags.count('limit'),
     revision: Math.max(0, flags.count('rev')),
-    // Keys come in ascending order anyhow; asked to sort, a member would fetch all of them first (clientv3: WithSort).
+    // Keys are already in ascending order, and requesting a sort makes the server fetch all of them first
+    // (clientv3: WithSort).
     sort_order: target === 'KEY' && order === 'ASCEND' ? 'NONE' : order,
     sort_target: target,
     serializable: consistency === 's',
@@ -105,7 +106,7 @@ export function rangeRequestOf(words: readonly string[], flags: FlagValues): Ran
 export const get: CtlCommand = {
   name: 'get',
   usage: '[flags] KEY [RANGE_END]',
-  summary: 'reads a key, or all keys from KEY to below RANGE_END',
+  summary: 'reads a key, or the keys in [KEY, RANGE_END)',
   flags: getFlags,
   async run(ctl, { words }) {
     const request = rangeRequestOf(words, ctl.flags);
@@ -113,12 +114,12 @@ export const get: CtlCommand = {
     if (valueOnly && ctl.flags.text('write-out') !== 'simple')
       throw badArgs('print-value-only is only for `--write-out=simple`');
     const client = await ctl.connect();
-    ctl.show(shownRange(await client.call('range', request), valueOnly));
+    ctl.show(rangeOutput(await client.call('range', request), valueOnly));
   },
 };
 
 export const delFlags = [
-  boolFlag('from-key', 'all keys from KEY on'),
+  boolFlag('from-key', 'all keys greater than or equal to KEY'),
   boolFlag('prefix', 'all keys that begin with KEY'),
   boolFlag('prev-kv', 'print the pairs that were deleted'),
 ];
@@ -130,21 +131,21 @@ export function deleteRequestOf(words: readonly string[], flags: FlagValues): De
 export const del: CtlCommand = {
   name: 'del',
   usage: '[flags] KEY [RANGE_END]',
-  summary: 'deletes a key, or all keys from KEY to below RANGE_END',
+  summary: 'deletes a key, or the keys in [KEY, RANGE_END)',
   flags: delFlags,
   async run(ctl, { words }) {
     const request = deleteRequestOf(words, ctl.flags);
     const client = await ctl.connect();
-    ctl.show(shownDelete(await client.call('delete_range', request)));
+    ctl.show(deleteOutput(await client.call('delete_range', request)));
   },
 };
 
 export const compaction: CtlCommand = {
   name: 'compaction',
-  otherNames: ['compact'],
+  aliases: ['compact'],
   usage: '[flags] REVISION',
-  summary: 'gives up the history below REVISION',
-  flags: [boolFlag('physical', 'wait until the old pairs are gone from the database, too')],
+  summary: 'discards the history before REVISION',
+  flags: [boolFlag('physical', 'wait until old revisions are physically removed')],
   async run(ctl: Ctl, { words }) {
     const [text] = words;
     if (text === undefined || words.length > 1) throw badArgs('compaction command needs 1 argument');
@@ -155,7 +156,7 @@ export const compaction: CtlCommand = {
     const physical = ctl.flags.isSet('physical');
     const client = await ctl.connect();
     await client.call('compact', { revision, physical });
-    ctl.say(`compacted revision ${revision}`);
+    ctl.println(`compacted revision ${revision}`);
   },
 };
 
@@ -167,8 +168,8 @@ export function pairLines({ key, value }: KeyValue, hex: boolean, valueOnly = fa
   return join([valueOnly ? emptyByteString : bytesLine(key, hex), bytesLine(value, hex)]);
 }
 
-export function shownRange(response: RangeResponse, valueOnly = false): Shown {
-  return shownMessage(schema.rangeResponse, response, {
+export function rangeOutput(response: RangeResponse, valueOnly = false): CtlOutput {
+  return messageOutput(schema.rangeResponse, response, {
     simple: (hex) => join(response.kvs.map((kv) => pairLines(kv, hex, valueOnly))),
     fields: () =>
       join([
@@ -180,18 +181,18 @@ export function shownRange(response: RangeResponse, valueOnly = false): Shown {
   });
 }
 
-export function shownPut(response: PutResponse): Shown {
+export function putOutput(response: PutResponse): CtlOutput {
   const { header, prev_kv: previous } = response;
-  return shownMessage(schema.putResponse, response, {
+  return messageOutput(schema.putResponse, response, {
     simple: (hex) => join([lines('OK'), previous === undefined ? emptyByteString : pairLines(previous, hex)]),
     fields: () =>
       join([headerFields(header), previous === undefined ? emptyByteString : pairFields('Prev', previous)]),
   });
 }
 
-export function shownDelete(response: DeleteRangeResponse): Shown {
+export function deleteOutput(response: DeleteRangeResponse): CtlOutput {
   const { header, deleted, prev_kvs: previous } = response;
-  return shownMessage(schema.deleteRangeResponse, response, {
+  return messageOutput(schema.deleteRangeResponse, response, {
     simple: (hex) => join([lines(String(deleted)), ...previous.map((kv) => pairLines(kv, hex))]),
     fields: () =>
       join([

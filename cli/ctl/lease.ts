@@ -16,19 +16,19 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag } from './flags.ts';
 import { parseInt64 } from './go_values.ts';
-import { fieldLine, headerFields, join, lines, quotedFieldLine, type Shown, shownMessage } from './output.ts';
+import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, messageOutput } from './output.ts';
 import { goJsonMembers } from './go_json.ts';
 import { leaseHex } from './go_format.ts';
-import { leaseIdOf, readValue } from './words.ts';
+import { leaseIdOf, readValue } from './arguments.ts';
 
-/** A request that failed ends the command with this code, and words around the reason. */
-async function orEnd<Answer>(
-  answer: Promise<Answer>,
+/** Awaits a call. If it fails, ends the command with exit code `code` and the message from `textOf`. */
+async function orExit<Result>(
+  result: Promise<Result>,
   code: number,
   textOf: (reason: string) => string = (reason) => reason,
-): Promise<Answer> {
+): Promise<Result> {
   try {
-    return await answer;
+    return await result;
   } catch (error) {
     if (error instanceof CallFailure) throw new CtlFailure(code, textOf(error.message));
     throw error;
@@ -38,7 +38,7 @@ async function orEnd<Answer>(
 const grantLease: CtlCommand = {
   name: 'lease grant',
   usage: 'TTL',
-  summary: 'makes a lease of TTL seconds',
+  summary: 'creates a lease of TTL seconds',
   async run(ctl, { words: [text, ...more] }) {
     if (text === undefined || more.length > 0) throw badArgs('lease grant command needs TTL argument');
     const ttl = readValue(
@@ -47,36 +47,36 @@ const grantLease: CtlCommand = {
     );
     const client = await ctl.connect();
     const textOf = (reason: string): string => `failed to grant lease (${reason})`;
-    ctl.show(shownGrant(await orEnd(client.call('lease_grant', { TTL: ttl }), ctlExit.error, textOf)));
+    ctl.show(grantOutput(await orExit(client.call('lease_grant', { TTL: ttl }), ctlExit.error, textOf)));
   },
 };
 
 const revokeLease: CtlCommand = {
   name: 'lease revoke',
   usage: 'LEASE',
-  summary: 'ends a lease and deletes the keys that are attached to it',
+  summary: 'revokes a lease and deletes its keys',
   async run(ctl, { words: [text, ...more] }) {
     if (text === undefined || more.length > 0) throw badArgs('lease revoke command needs 1 argument');
     const ID = leaseIdOf(text, 'lease ID arg');
     const client = await ctl.connect();
     const textOf = (reason: string): string => `failed to revoke lease (${reason})`;
-    ctl.show(shownRevoke(ID, await orEnd(client.call('lease_revoke', { ID }), ctlExit.error, textOf)));
+    ctl.show(revokeOutput(ID, await orExit(client.call('lease_revoke', { ID }), ctlExit.error, textOf)));
   },
 };
 
 const timeToLive: CtlCommand = {
   name: 'lease timetolive',
   usage: '[flags] LEASE',
-  summary: 'tells how long a lease still lives',
-  flags: [boolFlag('keys', 'print the keys that are attached to it, too')],
+  summary: "prints a lease's remaining TTL",
+  flags: [boolFlag('keys', 'also print the attached keys')],
   async run(ctl, { words: [text, ...more] }) {
     if (text === undefined || more.length > 0)
       throw badArgs('lease timetolive command needs lease ID as argument');
     const ID = leaseIdOf(text, 'lease ID arg');
     const keys = ctl.flags.isSet('keys');
     const client = await ctl.connect();
-    const answer = await orEnd(client.call('lease_time_to_live', { ID, keys }), ctlExit.badConnection);
-    ctl.show(shownTimeToLive(answer, keys));
+    const result = await orExit(client.call('lease_time_to_live', { ID, keys }), ctlExit.badConnection);
+    ctl.show(timeToLiveOutput(result, keys));
   },
 };
 
@@ -86,20 +86,20 @@ const listLeases: CtlCommand = {
   summary: 'lists the leases',
   async run(ctl) {
     const client = await ctl.connect();
-    ctl.show(shownLeases(await orEnd(client.call('lease_leases', {}), ctlExit.badConnection)));
+    ctl.show(leasesOutput(await orExit(client.call('lease_leases', {}), ctlExit.badConnection)));
   },
 };
 
-/** One renewal; null if the lease is not there. */
+/** Renews the lease once and returns its TTL, or null if it does not exist. */
 async function renew(client: CtlClient, ctl: Ctl, ID: bigint): Promise<number | null> {
-  const answer = await orEnd(client.call('lease_keep_alive', { ID }), ctlExit.badConnection);
-  if (answer.TTL <= 0) return null;
-  ctl.show(shownKeepAlive(answer));
-  return answer.TTL;
+  const result = await orExit(client.call('lease_keep_alive', { ID }), ctlExit.badConnection);
+  if (result.TTL <= 0) return null;
+  ctl.show(keepAliveOutput(result));
+  return result.TTL;
 }
 
-/** Whether somebody ends the command in this time. */
-async function endsWithin(ctl: Ctl, ms: number): Promise<boolean> {
+/** Waits up to `ms`. Returns true if the user interrupted the command. */
+async function isInterruptedWithin(ctl: Ctl, ms: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const over = new Promise<false>((resolve) => (timer = setTimeout(() => resolve(false), ms)));
   const ended = await Promise.race([over, ctl.io.interrupted.then(() => true)]);
@@ -110,7 +110,7 @@ async function endsWithin(ctl: Ctl, ms: number): Promise<boolean> {
 const keepAlive: CtlCommand = {
   name: 'lease keep-alive',
   usage: '[flags] LEASE',
-  summary: 'renews a lease again and again until it is gone',
+  summary: 'keeps renewing a lease until it is revoked or expires',
   flags: [boolFlag('once', 'renew it once')],
   async run(ctl, { words: [text, ...more] }) {
     if (text === undefined || more.length > 0)
@@ -125,10 +125,10 @@ const keepAlive: CtlCommand = {
     for (;;) {
       const ttl = await renew(client, ctl, ID);
       if (ttl === null) {
-        if (ctl.flags.text('write-out') === 'simple') ctl.say(`lease ${leaseHex(ID)} expired or revoked.`);
+        if (ctl.flags.text('write-out') === 'simple') ctl.println(`lease ${leaseHex(ID)} expired or revoked.`);
         return;
       }
-      if (await endsWithin(ctl, (ttl * 1000) / 3)) return;
+      if (await isInterruptedWithin(ctl, (ttl * 1000) / 3)) return;
     }
   },
 };
@@ -141,15 +141,15 @@ export const leaseCommands: readonly CtlCommand[] = [
   keepAlive,
 ];
 
-/** Most of the client's lease answers have the header's fields among their own. */
+/** Most of the Go client's lease responses embed the header, so its fields appear at the top level. */
 function flat(header: ResponseHeader, ...members: readonly string[]): string {
   return `{${[...goJsonMembers(responseHeader, header), ...members].join(',')}}`;
 }
 
-function shownGrant(response: LeaseGrantResponse): Shown {
+function grantOutput(response: LeaseGrantResponse): CtlOutput {
   const { header, ID, TTL } = response;
   return {
-    ...shownMessage(schema.leaseGrantResponse, response, {
+    ...messageOutput(schema.leaseGrantResponse, response, {
       simple: () => lines(`lease ${leaseHex(ID)} granted with TTL(${TTL}s)`),
       fields: () => join([headerFields(header), fieldLine('ID', ID), fieldLine('TTL', TTL)]),
     }),
@@ -157,17 +157,17 @@ function shownGrant(response: LeaseGrantResponse): Shown {
   };
 }
 
-function shownRevoke(id: bigint, response: LeaseRevokeResponse): Shown {
-  return shownMessage(schema.leaseRevokeResponse, response, {
+function revokeOutput(id: bigint, response: LeaseRevokeResponse): CtlOutput {
+  return messageOutput(schema.leaseRevokeResponse, response, {
     simple: () => lines(`lease ${leaseHex(id)} revoked`),
     fields: () => headerFields(response.header),
   });
 }
 
-function shownKeepAlive(response: LeaseKeepAliveResponse): Shown {
+function keepAliveOutput(response: LeaseKeepAliveResponse): CtlOutput {
   const { header, ID, TTL } = response;
   return {
-    ...shownMessage(schema.leaseKeepAliveResponse, response, {
+    ...messageOutput(schema.leaseKeepAliveResponse, response, {
       simple: () => lines(`lease ${leaseHex(ID)} keepalived with TTL(${TTL})`),
       fields: () => join([headerFields(header), fieldLine('ID', ID), fieldLine('TTL', TTL)]),
     }),
@@ -185,11 +185,11 @@ function timeToLiveLine(
   return `${text}${attached}\n` as ByteString;
 }
 
-function shownTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): Shown {
+function timeToLiveOutput(response: LeaseTimeToLiveResponse, withKeys: boolean): CtlOutput {
   const { header, ID, TTL, grantedTTL, keys } = response;
   const list = keys.length === 0 ? 'null' : `[${keys.map((key) => `"${encodeBase64(key)}"`).join(',')}]`;
   return {
-    ...shownMessage(schema.leaseTimeToLiveResponse, response, {
+    ...messageOutput(schema.leaseTimeToLiveResponse, response, {
       simple: () => timeToLiveLine(response, withKeys),
       fields: () =>
         join([
@@ -204,10 +204,10 @@ function shownTimeToLive(response: LeaseTimeToLiveResponse, withKeys: boolean): 
   };
 }
 
-function shownLeases(response: LeaseLeasesResponse): Shown {
+function leasesOutput(response: LeaseLeasesResponse): CtlOutput {
   const { header, leases } = response;
   return {
-    ...shownMessage(schema.leaseLeasesResponse, response, {
+    ...messageOutput(schema.leaseLeasesResponse, response, {
       simple: () => lines(`found ${leases.length} leases`, ...leases.map(({ ID }) => leaseHex(ID))),
       fields: () =>
         join([

@@ -1,4 +1,7 @@
-/** `lock` and `elect`, on the recipes of core/client/recipes: their keys are etcd's, so they stand in one line with etcdctl and Go programs. */
+/**
+ * `lock` and `elect`, built on core/client/recipes. They use etcd's key layout, so they interoperate with
+ * etcdctl and Go clients.
+ */
 import { type ByteString, fromText, toText } from '../../core/base/bytes.ts';
 import type { EtcdClient, Task } from '../../core/client/api.ts';
 import { prefixRange } from '../../core/client/keys.ts';
@@ -9,18 +12,18 @@ import type { CtlClient } from './client.ts';
 import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, intFlag } from './flags.ts';
-import { shownRange } from './kv.ts';
+import { rangeOutput } from './kv.ts';
 import { runProgram } from './process_io.ts';
 
-/** Seconds that a session lives without renewal (clientv3: concurrency). */
+/** The default session TTL (clientv3: concurrency). */
 const sessionSeconds = 60;
-/** Waiting goes on in turns of this, so that an end from outside is noticed between them. */
-const turnMs = 24 * 60 * 60 * 1000;
+/** The timeout of each wait for a lock or a leader. */
+const waitMs = 24 * 60 * 60 * 1000;
 const closeMs = 3000;
 
-type Tried = { readonly status: string; readonly message?: string };
+type RecipeResult = { readonly status: string; readonly message?: string };
 
-function failed(what: string, attempt: Tried): CtlFailure {
+function failed(what: string, attempt: RecipeResult): CtlFailure {
   if (attempt.status === 'lost') return new CtlFailure(ctlExit.error, 'session expired');
   return new CtlFailure(ctlExit.error, attempt.message ?? `${what}: ${attempt.status}`);
 }
@@ -31,7 +34,7 @@ async function open(client: CtlClient, ttlSeconds: number, timeoutMs: number): P
   return opened.value;
 }
 
-/** Resolves when the session is over, or somebody ends the command. */
+/** Resolves when the session expires or the user interrupts the command. */
 async function until(ctl: Ctl, client: CtlClient, session: Session): Promise<'interrupted' | 'lost'> {
   const interrupted = ctl.io.interrupted.then(() => 'interrupted' as const);
   for (;;) {
@@ -41,23 +44,23 @@ async function until(ctl: Ctl, client: CtlClient, session: Session): Promise<'in
   }
 }
 
-/** The pair that stands for the ownership, as it is in the store. */
+/** Prints the owner's key-value pair. */
 async function showOwn(ctl: Ctl, client: CtlClient, { key }: Ownership): Promise<void> {
   const got = await client.call('range', { key });
   if (got.kvs.length === 0) throw new CtlFailure(ctlExit.error, 'lock lost on init');
-  ctl.show(shownRange(got));
+  ctl.show(rangeOutput(got));
 }
 
-/** Waits for a turn; null: somebody ended the command before it came. */
-async function turn(
+/** Waits to acquire a lock or leadership. Returns null if the user interrupts first. */
+async function acquire(
   ctl: Ctl,
   client: CtlClient,
-  wait: (timeoutMs: number) => Task<Tried & { readonly value?: Ownership }>,
+  wait: (timeoutMs: number) => Task<RecipeResult & { readonly value?: Ownership }>,
 ): Promise<Ownership | null> {
-  const waiting = client.run(wait(turnMs));
+  const waiting = client.run(wait(waitMs));
   const attempt = await Promise.race([waiting, ctl.io.interrupted.then(() => null)]);
   if (attempt === null) return null;
-  if (attempt.status !== 'ok' || attempt.value === undefined) throw failed('no turn', attempt);
+  if (attempt.status !== 'ok' || attempt.value === undefined) throw failed('not acquired', attempt);
   return attempt.value;
 }
 
@@ -83,10 +86,10 @@ async function hold(
 
 export const lock: CtlCommand = {
   name: 'lock',
-  usage: '[flags] NAME [-- PROGRAM WORDS...]',
-  summary: `waits for a lock and holds it until it is ended, or while PROGRAM runs; ETCD_LOCK_KEY and
+  usage: '[flags] NAME [-- PROGRAM ARGS...]',
+  summary: `acquires a lock and holds it until interrupted, or while PROGRAM runs; ETCD_LOCK_KEY and
 ETCD_LOCK_REV are in the program's environment`,
-  flags: [intFlag('ttl', 'seconds after which others get the lock if this client is silent', '10')],
+  flags: [intFlag('ttl', 'session TTL in seconds', '10')],
   async run(ctl, { words: [name, ...program] }) {
     if (name === undefined)
       throw badArgs('lock takes a lock name argument and an optional command to execute');
@@ -95,7 +98,7 @@ ETCD_LOCK_REV are in the program's environment`,
     const session = await open(client, ttl > 0 ? ttl : sessionSeconds, ctl.commandTimeoutMs);
     try {
       const mutex = new Mutex(session, fromText(name));
-      const held = await turn(ctl, client, (ms) => mutex.lock(ms));
+      const held = await acquire(ctl, client, (ms) => mutex.lock(ms));
       if (held === null) return;
       await hold(ctl, client, session, held, program);
     } finally {
@@ -104,7 +107,7 @@ ETCD_LOCK_REV are in the program's environment`,
   },
 };
 
-/** The leader's pair as an answer of its own. */
+/** Reads the leader's key as a range response. Returns null if it has changed since `modRevision`. */
 function* leaderPair(client: EtcdClient, name: ByteString, modRevision: number) {
   const got = yield* client.range({
     ...prefixRange(`${name}/` as ByteString),
@@ -120,12 +123,12 @@ async function observe(ctl: Ctl, client: CtlClient, name: ByteString): Promise<v
   const observer = new LeaderObserver(client.api, name);
   const interrupted = ctl.io.interrupted.then(() => 'interrupted' as const);
   for (;;) {
-    const leader = await Promise.race([interrupted, client.run(observer.next(turnMs))]);
+    const leader = await Promise.race([interrupted, client.run(observer.next(waitMs))]);
     if (leader === 'interrupted') return;
     if (leader === null) continue;
-    const answer = await client.run(leaderPair(client.api, name, leader.modRevision));
-    // It may be another one by now, of whom the next turn tells.
-    if (answer !== null) ctl.show(shownRange(answer));
+    const response = await client.run(leaderPair(client.api, name, leader.modRevision));
+    // If the leader has changed in the meantime, the next iteration prints it.
+    if (response !== null) ctl.show(rangeOutput(response));
   }
 }
 
@@ -133,7 +136,7 @@ async function campaign(ctl: Ctl, client: CtlClient, name: ByteString, proposal:
   const session = await open(client, sessionSeconds, ctl.commandTimeoutMs);
   try {
     const election = new Election(session, name);
-    const led = await turn(ctl, client, (ms) => election.campaign(fromText(proposal), ms));
+    const led = await acquire(ctl, client, (ms) => election.campaign(fromText(proposal), ms));
     if (led === null) return;
     await showOwn(ctl, client, led);
     if ((await until(ctl, client, session)) === 'lost')
@@ -146,8 +149,8 @@ async function campaign(ctl: Ctl, client: CtlClient, name: ByteString, proposal:
 export const elect: CtlCommand = {
   name: 'elect',
   usage: '[flags] NAME [PROPOSAL]',
-  summary: 'waits to be elected and leads until it is ended, or sees who leads',
-  flags: [{ ...boolFlag('listen', 'only see who leads'), short: 'l' }],
+  summary: 'campaigns and stays leader until interrupted, or observes the election',
+  flags: [{ ...boolFlag('listen', 'only observe the election'), short: 'l' }],
   async run(ctl, { words: [name, proposal, ...more] }) {
     if (name === undefined || more.length > 0)
       throw badArgs('elect takes one election name argument and an optional proposal argument');

@@ -19,14 +19,14 @@ import {
   join,
   lines,
   quotedFieldLine,
-  type Shown,
-  shownMessage,
+  type CtlOutput,
+  messageOutput,
   tableOf,
 } from './output.ts';
 import { hexId } from './go_format.ts';
-import { memberIdOf } from './words.ts';
+import { memberIdOf } from './arguments.ts';
 
-/** As etcd takes them: scheme, host and port, no path. */
+/** Requires a scheme, host and port, and no path, as etcd does. */
 function checkPeerUrl(text: string): void {
   const wrong = (reason: string): CtlFailure => new CtlFailure(ctlExit.error, `${reason}: ${text}`);
   const match = /^(https?|unixs?):\/\/([^/]*)(.*)$/.exec(text);
@@ -36,7 +36,7 @@ function checkPeerUrl(text: string): void {
   if (match[3] !== '') throw wrong('URL must not contain a path');
 }
 
-/** What the new member is to be started with, as variables of its environment. */
+/** Returns the environment variables with which to start the new member. */
 async function environmentLines(
   client: CtlClient,
   id: bigint,
@@ -45,8 +45,8 @@ async function environmentLines(
 ): Promise<readonly string[]> {
   const { members } = await client.call('member_list', {});
   const cluster = members.flatMap((member) => {
-    const shown = member.ID === id ? name : toText(member.name);
-    return member.peerURLs.map((url) => `${shown}=${toText(url)}`);
+    const memberName = member.ID === id ? name : toText(member.name);
+    return member.peerURLs.map((url) => `${memberName}=${toText(url)}`);
   });
   return [
     '',
@@ -60,10 +60,10 @@ async function environmentLines(
 const addMember: CtlCommand = {
   name: 'member add',
   usage: '[flags] NAME',
-  summary: 'adds a member, which is then to be started',
+  summary: 'adds a member; start it afterwards',
   flags: [
-    boolFlag('learner', 'it gets the log but has no vote'),
-    textFlag('peer-urls', 'where the other members reach it'),
+    boolFlag('learner', 'add a non-voting member'),
+    textFlag('peer-urls', "the member's peer URLs, comma separated"),
   ],
   async run(ctl, { words: [name, ...more] }) {
     if (name === undefined) throw badArgs('member name not provided');
@@ -74,10 +74,10 @@ const addMember: CtlCommand = {
     for (const url of peerURLs) checkPeerUrl(url);
     const client = await ctl.connect();
     const isLearner = ctl.flags.isSet('learner');
-    const answer = await client.call('member_add', { peerURLs: peerURLs.map(fromText), isLearner });
-    ctl.show(shownAdded(answer));
+    const response = await client.call('member_add', { peerURLs: peerURLs.map(fromText), isLearner });
+    ctl.show(addedOutput(response));
     if (ctl.flags.text('write-out') !== 'simple') return;
-    for (const line of await environmentLines(client, answer.member.ID, name, peerUrls)) ctl.say(line);
+    for (const line of await environmentLines(client, response.member.ID, name, peerUrls)) ctl.println(line);
   },
 };
 
@@ -89,15 +89,15 @@ const removeMember: CtlCommand = {
     if (words.length !== 1) throw badArgs('member ID is not provided');
     const ID = memberIdOf(words[0]);
     const client = await ctl.connect();
-    ctl.show(shownRemoved(ID, await client.call('member_remove', { ID })));
+    ctl.show(removedOutput(ID, await client.call('member_remove', { ID })));
   },
 };
 
 const updateMember: CtlCommand = {
   name: 'member update',
   usage: '[flags] MEMBER',
-  summary: 'tells the cluster other peer addresses of a member',
-  flags: [textFlag('peer-urls', 'where the other members reach it')],
+  summary: "updates a member's peer URLs",
+  flags: [textFlag('peer-urls', "the member's peer URLs, comma separated")],
   async run(ctl, { words }) {
     if (words.length !== 1) throw badArgs('member ID is not provided');
     const ID = memberIdOf(words[0]);
@@ -105,29 +105,29 @@ const updateMember: CtlCommand = {
     if (peerUrls === '') throw badArgs('member peer urls not provided');
     const client = await ctl.connect();
     const peerURLs = peerUrls.split(',').map(fromText);
-    ctl.show(shownUpdated(ID, await client.call('member_update', { ID, peerURLs })));
+    ctl.show(updatedOutput(ID, await client.call('member_update', { ID, peerURLs })));
   },
 };
 
 const listMembers: CtlCommand = {
   name: 'member list',
   usage: '',
-  summary: 'lists the members: id, status, name, peer addresses, client addresses, learner or not',
+  summary: "lists each member's id, status, name, peer URLs, client URLs and learner status",
   async run(ctl) {
     const client = await ctl.connect();
-    ctl.show(shownMembers(await client.call('member_list', {})));
+    ctl.show(membersOutput(await client.call('member_list', {})));
   },
 };
 
 const promoteMember: CtlCommand = {
   name: 'member promote',
   usage: 'MEMBER',
-  summary: 'makes a learner a member with a vote',
+  summary: 'promotes a learner to a voting member',
   async run(ctl, { words }) {
     if (words.length !== 1) throw badArgs('member ID is not provided');
     const ID = memberIdOf(words[0]);
     const client = await ctl.connect();
-    ctl.show(shownPromoted(ID, await client.call('member_promote', { ID })));
+    ctl.show(promotedOutput(ID, await client.call('member_promote', { ID })));
   },
 };
 
@@ -158,17 +158,17 @@ function memberFields({ ID, name, peerURLs, clientURLs, isLearner }: ClusterMemb
   ]);
 }
 
-function shownMembers(response: MemberListResponse): Shown {
+function membersOutput(response: MemberListResponse): CtlOutput {
   const { header, members } = response;
-  return shownMessage(schema.memberListResponse, response, {
+  return messageOutput(schema.memberListResponse, response, {
     simple: () => lines(...members.map((member) => row(member).join(', '))),
     fields: () => join([headerFields(header), ...members.map(memberFields)]),
     table: () => tableOf(headings, members.map(row)),
   });
 }
 
-/** Ids in 16 places, filled with spaces. */
-function sentence(
+/** Formats etcdctl's confirmation, with ids padded to 16 columns. */
+function confirmation(
   id: bigint,
   what: string,
   { header }: { readonly header: { readonly cluster_id: bigint } },
@@ -177,18 +177,18 @@ function sentence(
   return { simple: () => lines(text) };
 }
 
-function shownAdded(response: MemberAddResponse): Shown {
-  return shownMessage(schema.memberAddResponse, response, sentence(response.member.ID, 'added to', response));
+function addedOutput(response: MemberAddResponse): CtlOutput {
+  return messageOutput(schema.memberAddResponse, response, confirmation(response.member.ID, 'added to', response));
 }
 
-function shownRemoved(id: bigint, response: MemberRemoveResponse): Shown {
-  return shownMessage(schema.memberRemoveResponse, response, sentence(id, 'removed from', response));
+function removedOutput(id: bigint, response: MemberRemoveResponse): CtlOutput {
+  return messageOutput(schema.memberRemoveResponse, response, confirmation(id, 'removed from', response));
 }
 
-function shownUpdated(id: bigint, response: MemberUpdateResponse): Shown {
-  return shownMessage(schema.memberUpdateResponse, response, sentence(id, 'updated in', response));
+function updatedOutput(id: bigint, response: MemberUpdateResponse): CtlOutput {
+  return messageOutput(schema.memberUpdateResponse, response, confirmation(id, 'updated in', response));
 }
 
-function shownPromoted(id: bigint, response: MemberPromoteResponse): Shown {
-  return shownMessage(schema.memberPromoteResponse, response, sentence(id, 'promoted in', response));
+function promotedOutput(id: bigint, response: MemberPromoteResponse): CtlOutput {
+  return messageOutput(schema.memberPromoteResponse, response, confirmation(id, 'promoted in', response));
 }

@@ -1,4 +1,4 @@
-/** `make-mirror`: copies all pairs as of one revision, then every change from the next one on. */
+/** `make-mirror` copies all keys at one revision, then streams every later change. */
 import { errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
@@ -9,16 +9,16 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, textFlag } from './flags.ts';
 
-/** Pairs asked for at a time (clientv3/mirror). */
+/** Keys per range request (clientv3/mirror). */
 const pageKeys = 1000;
 /** How often the number of copied pairs is printed. */
 const reportEveryMs = 30_000;
-/** A watch has something to tell, or not, for so long; then it is asked again. */
-const watchTurnMs = 60 * 60 * 1000;
+/** The timeout of each wait for watch events. */
+const watchWaitMs = 60 * 60 * 1000;
 
 type Rename = (key: ByteString) => ByteString;
 
-/** How keys are called at the destination. */
+/** Returns the mapping from source keys to destination keys. */
 function renameOf({ flags }: Ctl): Rename {
   const prefix = fromText(flags.text('prefix'));
   const given = fromText(flags.text('dest-prefix'));
@@ -29,7 +29,7 @@ function renameOf({ flags }: Ctl): Rename {
   return (key) => (destination + key.slice(prefix.length)) as ByteString;
 }
 
-/** Copies what is there; the revision as of which it was. */
+/** Copies the existing keys and returns the revision at which they were read. */
 async function copyAll(
   source: CtlClient,
   prefix: ByteString,
@@ -48,7 +48,10 @@ async function copyAll(
   }
 }
 
-/** Copies what changes, until it can't go on. All changes of a revision go into one transaction, if it takes so many. */
+/**
+ * Copies changes until the watch fails. Each revision is written as one transaction, unless it exceeds the
+ * operation limit.
+ */
 async function copyChanges(
   source: CtlClient,
   prefix: ByteString,
@@ -58,12 +61,12 @@ async function copyChanges(
 ): Promise<never> {
   const watch = await source.run(source.api.watch({ ...prefixRange(prefix), start_revision: from }));
   for (;;) {
-    const answer = await source.run(watch.next(watchTurnMs));
-    if (answer?.kind === 'compacted') throw new CtlFailure(ctlExit.error, errors.compacted.message);
-    if (answer?.kind === 'canceled') throw new CtlFailure(ctlExit.error, answer.reason);
-    if (answer?.kind !== 'events') continue;
+    const update = await source.run(watch.next(watchWaitMs));
+    if (update?.kind === 'compacted') throw new CtlFailure(ctlExit.error, errors.compacted.message);
+    if (update?.kind === 'canceled') throw new CtlFailure(ctlExit.error, update.reason);
+    if (update?.kind !== 'events') continue;
     const revisions = new Map<number, RequestOp[]>();
-    for (const { type, kv } of answer.events) {
+    for (const { type, kv } of update.events) {
       const key = rename(kv.key);
       const operations = revisions.get(kv.mod_revision) ?? [];
       revisions.set(kv.mod_revision, operations);
@@ -78,15 +81,15 @@ export const makeMirror: CtlCommand = {
   name: 'make-mirror',
   usage: '[flags] DESTINATION',
   summary:
-    'copies all keys, or those with a prefix, to the cluster at DESTINATION, then every change until it is ended',
+    'mirrors all keys, or a prefix, to the cluster at DESTINATION until interrupted',
   flags: [
-    textFlag('dest-cacert', 'certificate authorities that the destination is verified with (PEM)'),
-    textFlag('dest-cert', 'the certificate of this client for the destination (PEM)'),
-    boolFlag('dest-insecure-transport', 'no TLS for a destination that does not say https', 'true'),
-    textFlag('dest-key', 'the key of --dest-cert (PEM)'),
-    textFlag('dest-prefix', 'what stands for --prefix at the destination; absent: the same'),
-    boolFlag('no-dest-prefix', 'nothing stands for --prefix at the destination'),
-    textFlag('prefix', 'copy the keys that begin with it'),
+    textFlag('dest-cacert', 'CA bundle for verifying the destination (PEM)'),
+    textFlag('dest-cert', 'client certificate for the destination (PEM)'),
+    boolFlag('dest-insecure-transport', 'disable TLS for a destination without a scheme', 'true'),
+    textFlag('dest-key', 'private key for --dest-cert (PEM)'),
+    textFlag('dest-prefix', 'replaces --prefix at the destination (default: unchanged)'),
+    boolFlag('no-dest-prefix', 'strip --prefix at the destination'),
+    textFlag('prefix', 'copy only keys with this prefix'),
   ],
   async run(ctl, { words: [destination, ...more] }) {
     if (destination === undefined || more.length > 0)
@@ -114,7 +117,7 @@ export const makeMirror: CtlCommand = {
         copied += success.length;
       }
     };
-    const reporter = setInterval(() => ctl.say(String(copied)), reportEveryMs);
+    const reporter = setInterval(() => ctl.println(String(copied)), reportEveryMs);
     try {
       const revision = await copyAll(source, prefix, write, rename);
       await copyChanges(source, prefix, revision + 1, write, rename);

@@ -8,11 +8,11 @@ import { ctlExit, CtlFailure } from './failure.ts';
 import { goQuote } from './go_format.ts';
 import { messageToGoJson } from './go_json.ts';
 
-export const forms = ['simple', 'fields', 'json', 'table', 'protobuf'] as const;
-export type Form = (typeof forms)[number];
+export const outputFormats = ['simple', 'fields', 'json', 'table', 'protobuf'] as const;
+export type OutputFormat = (typeof outputFormats)[number];
 
-/** One answer in the forms that it has: complete texts with the ends of their lines. */
-export interface Shown {
+/** A response, with a renderer for each output format that it supports. */
+export interface CtlOutput {
   readonly simple: (hex: boolean) => ByteString;
   readonly json?: () => string;
   readonly fields?: () => ByteString;
@@ -20,12 +20,12 @@ export interface Shown {
   readonly protobuf?: () => Uint8Array;
 }
 
-/** JSON and protobuf of an answer follow from its table. */
-export function shownMessage<T>(
+/** Adds JSON and protobuf renderers, which are derived from the message schema. */
+export function messageOutput<T>(
   schema: MessageSchema<T>,
   message: T,
-  texts: Pick<Shown, 'simple' | 'fields' | 'table'>,
-): Shown {
+  texts: Pick<CtlOutput, 'simple' | 'fields' | 'table'>,
+): CtlOutput {
   return {
     json: () => messageToGoJson(schema, message),
     protobuf: () => encodeMessage(schema, message),
@@ -33,15 +33,15 @@ export function shownMessage<T>(
   };
 }
 
-/** Throws CtlFailure for a form that the answer does not have. */
-export function textOf(shown: Shown, form: Form, hex: boolean): ByteString {
-  if (form === 'simple') return shown.simple(hex);
-  const { json, fields, table, protobuf } = shown;
-  if (form === 'json' && json !== undefined) return fromText(`${json()}\n`);
-  if (form === 'fields' && fields !== undefined) return fields();
-  if (form === 'table' && table !== undefined) return fromText(table());
-  if (form === 'protobuf' && protobuf !== undefined) return fromBytes(protobuf());
-  throw new CtlFailure(ctlExit.badFeature, `${form} not supported as output format`);
+/** Renders the output. Throws CtlFailure if it does not support the format. */
+export function renderOutput(output: CtlOutput, format: OutputFormat, hex: boolean): ByteString {
+  if (format === 'simple') return output.simple(hex);
+  const { json, fields, table, protobuf } = output;
+  if (format === 'json' && json !== undefined) return fromText(`${json()}\n`);
+  if (format === 'fields' && fields !== undefined) return fields();
+  if (format === 'table' && table !== undefined) return fromText(table());
+  if (format === 'protobuf' && protobuf !== undefined) return fromBytes(protobuf());
+  throw new CtlFailure(ctlExit.badFeature, `${format} not supported as output format`);
 }
 
 export function lines(...texts: readonly string[]): ByteString {
@@ -52,12 +52,12 @@ export function join(parts: readonly ByteString[]): ByteString {
   return parts.length === 0 ? emptyByteString : (parts.join('') as ByteString);
 }
 
-/** `"Name" : value`: one line of `-w fields`. */
+/** Formats one line of `-w fields`: `"Name" : value`. */
 export function fieldLine(name: string, value: string | number | bigint | boolean): ByteString {
   return `${fromText(`"${name}" : ${value}`)}\n` as ByteString;
 }
 
-/** The same for bytes, which are quoted. */
+/** Like `fieldLine`, but quotes a byte string. */
 export function quotedFieldLine(name: string, value: ByteString): ByteString {
   return `"${name}" : ${goQuote(value)}\n` as ByteString;
 }
@@ -71,7 +71,7 @@ export function headerFields(header: ResponseHeader): ByteString {
   ]);
 }
 
-/** `prefix`: '' or 'Prev'. */
+/** `prefix` is '' or 'Prev'. */
 export function pairFields(prefix: string, kv: KeyValue): ByteString {
   return join([
     quotedFieldLine(`${prefix}Key`, kv.key),
@@ -83,7 +83,7 @@ export function pairFields(prefix: string, kv: KeyValue): ByteString {
   ]);
 }
 
-/** The table that etcdctl draws with `-w table`: headings in the middle, cells to the right, long cells over several lines. */
+/** Like etcdctl, `-w table` centres headings, right-aligns cells and wraps cells longer than this. */
 const cellWidthMax = 30;
 
 export function tableOf(heads: readonly string[], rows: readonly (readonly string[])[]): string {
@@ -115,7 +115,7 @@ function centred(text: string, width: number): string {
   return `${' '.repeat(left)}${text}${' '.repeat(width - text.length - left)}`;
 }
 
-/** At spaces only, as few lines as fit. */
+/** Wraps greedily at spaces. */
 function wrapped(cell: string): readonly string[] {
   const out: string[] = [];
   for (const word of cell.split(' ').filter((part) => part !== '')) {

@@ -1,4 +1,4 @@
-/** The process as the outside of a command: its input and outputs, its signals, and programs that commands start. */
+/** Implements `CtlIo` on the real process, and spawns child programs. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { ReadStream } from 'node:tty';
@@ -7,7 +7,7 @@ import { printBytes, printOut } from '../../core/serve/host/printing.ts';
 import type { CtlIo } from './command.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 
-/** Reads standard input when somebody asks for it, and not before: a command that doesn't leaves it to others. */
+/** Opens stdin lazily, so that a command that does not read it leaves it to child programs. */
 class Input {
   private lines: string[] = [];
   private hasEnded = false;
@@ -50,7 +50,7 @@ class Input {
   }
 }
 
-/** One character at a time, shown to nobody. */
+/** Reads a password in raw mode, without echo. */
 function readSecret(prompt: string): Promise<string> {
   const input = process.stdin as ReadStream;
   printOut(prompt);
@@ -86,7 +86,7 @@ function readSecret(prompt: string): Promise<string> {
   });
 }
 
-/** The process itself. */
+/** Returns a `CtlIo` for the current process. */
 export function processIo(): CtlIo {
   const input = new Input();
   let interrupted: Promise<void> | null = null;
@@ -98,7 +98,7 @@ export function processIo(): CtlIo {
     readSecret,
     environment: process.env,
     get interrupted() {
-      // Who does not ask for it leaves the signals to Node, which ends the process.
+      // Install the handlers lazily. Other commands keep Node's default of exiting on these signals.
       interrupted ??= new Promise((resolve) => {
         process.once('SIGINT', () => resolve());
         process.once('SIGTERM', () => resolve());
@@ -108,7 +108,7 @@ export function processIo(): CtlIo {
   };
 }
 
-/** Runs a program with this process's input and outputs, and more in its environment; resolves with its exit code. */
+/** Runs a program with inherited stdio and the given environment. Resolves to its exit code. */
 export function runProgram(
   command: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
@@ -117,7 +117,7 @@ export function runProgram(
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: 'inherit', env: environment });
     child.on('error', (error) => reject(new CtlFailure(ctlExit.error, fileReason('exec', program, error))));
-    // Ended by a signal: as a shell says it.
+    // A program that was killed by a signal counts as exit code 255.
     child.on('exit', (code, signal) => resolve(code ?? (signal === null ? ctlExit.error : 255)));
   });
 }

@@ -11,12 +11,12 @@ import { prefixEnd } from '../../core/client/keys.ts';
 import type { CtlCommand } from './command.ts';
 import { badArgs } from './failure.ts';
 import { boolFlag, type FlagValues } from './flags.ts';
-import { fieldLine, headerFields, join, lines, quotedFieldLine, type Shown, shownMessage } from './output.ts';
+import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, messageOutput } from './output.ts';
 import { goQuote } from './go_format.ts';
-import { openRange } from './words.ts';
+import { openRange } from './arguments.ts';
 import * as schema from '../../core/api/auth.ts';
 
-function theRole(words: readonly string[], command: string): string {
+function roleArgument(words: readonly string[], command: string): string {
   const [role, ...more] = words;
   if (role === undefined || more.length > 0)
     throw badArgs(`role ${command} command requires role name as its argument`);
@@ -28,9 +28,9 @@ const addRole: CtlCommand = {
   usage: 'ROLE',
   summary: 'adds a role',
   async run(ctl, { words }) {
-    const role = theRole(words, 'add');
+    const role = roleArgument(words, 'add');
     const client = await ctl.connect();
-    ctl.show(shownDone(`Role ${role} created`, await client.call('role_add', { name: fromText(role) })));
+    ctl.show(confirmationOutput(`Role ${role} created`, await client.call('role_add', { name: fromText(role) })));
   },
 };
 
@@ -39,20 +39,20 @@ const removeRole: CtlCommand = {
   usage: 'ROLE',
   summary: 'deletes a role',
   async run(ctl, { words }) {
-    const role = theRole(words, 'delete');
+    const role = roleArgument(words, 'delete');
     const client = await ctl.connect();
-    ctl.show(shownDone(`Role ${role} deleted`, await client.call('role_delete', { role: fromText(role) })));
+    ctl.show(confirmationOutput(`Role ${role} deleted`, await client.call('role_delete', { role: fromText(role) })));
   },
 };
 
 const getRole: CtlCommand = {
   name: 'role get',
   usage: 'ROLE',
-  summary: 'tells what a role permits',
+  summary: "prints a role's permissions",
   async run(ctl, { words }) {
-    const role = theRole(words, 'get');
+    const role = roleArgument(words, 'get');
     const client = await ctl.connect();
-    ctl.show(shownRole(role, await client.call('role_get', { role: fromText(role) })));
+    ctl.show(roleOutput(role, await client.call('role_get', { role: fromText(role) })));
   },
 };
 
@@ -63,18 +63,18 @@ const listRoles: CtlCommand = {
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('role list command requires no arguments');
     const client = await ctl.connect();
-    ctl.show(shownRoles(await client.call('role_list', {})));
+    ctl.show(rolesOutput(await client.call('role_list', {})));
   },
 };
 
 const rangeFlags = [
-  boolFlag('from-key', 'all keys from KEY on'),
+  boolFlag('from-key', 'all keys greater than or equal to KEY'),
   boolFlag('prefix', 'all keys that begin with KEY'),
 ];
 
 interface Range {
   readonly key: ByteString;
-  /** Empty: the key alone. */
+  /** Empty for a single key. */
   readonly range_end: ByteString;
 }
 
@@ -96,7 +96,7 @@ const permissionTypes: Readonly<Record<string, PermissionType>> = {
 const grantPermission: CtlCommand = {
   name: 'role grant-permission',
   usage: '[flags] ROLE read|write|readwrite KEY [END]',
-  summary: 'permits a role to use a key, or all keys from KEY to below END',
+  summary: 'grants a role access to a key, or to the keys in [KEY, END)',
   flags: rangeFlags,
   async run(ctl, { words: [role, type, key, end] }) {
     if (role === undefined || type === undefined || key === undefined)
@@ -108,27 +108,27 @@ const grantPermission: CtlCommand = {
     const range = permissionRange(key, end, ctl.flags);
     const client = await ctl.connect();
     const perm = { permType, ...range };
-    const answer = await client.call('role_grant_permission', { name: fromText(role), perm });
-    ctl.show(shownDone(`Role ${role} updated`, answer));
+    const response = await client.call('role_grant_permission', { name: fromText(role), perm });
+    ctl.show(confirmationOutput(`Role ${role} updated`, response));
   },
 };
 
 const revokePermission: CtlCommand = {
   name: 'role revoke-permission',
   usage: '[flags] ROLE KEY [END]',
-  summary: 'takes the permission for a key, or for exactly this range, from a role',
+  summary: "revokes a role's permission for a key, or for exactly this range",
   flags: rangeFlags,
   async run(ctl, { words: [role, key, end] }) {
     if (role === undefined || key === undefined)
       throw badArgs('role revoke-permission command requires role name and key [endkey] as its argument');
     const range = permissionRange(key, end, ctl.flags);
     const client = await ctl.connect();
-    const answer = await client.call('role_revoke_permission', { role: fromText(role), ...range });
+    const response = await client.call('role_revoke_permission', { role: fromText(role), ...range });
     const what =
       range.range_end === ''
         ? `key ${key}`
         : `range ${rangeText(toText(range.key), toText(range.range_end))}`;
-    ctl.show(shownDone(`Permission of ${what} is revoked from role ${role}`, answer));
+    ctl.show(confirmationOutput(`Permission of ${what} is revoked from role ${role}`, response));
   },
 };
 
@@ -141,10 +141,10 @@ export const roleCommands: readonly CtlCommand[] = [
   revokePermission,
 ];
 
-/** An answer that tells nothing but that it was done; `sentence` says what. */
-export function shownDone(sentence: string, response: HeaderOnlyResponse): Shown {
-  return shownMessage(schema.roleAddResponse, response, {
-    simple: () => lines(sentence),
+/** The output for a response that has only a header. The simple format prints `message`. */
+export function confirmationOutput(message: string, response: HeaderOnlyResponse): CtlOutput {
+  return messageOutput(schema.roleAddResponse, response, {
+    simple: () => lines(message),
     fields: () => headerFields(response.header),
   });
 }
@@ -163,7 +163,7 @@ function permissionLine({ key, range_end: end }: Permission): string {
 }
 
 function roleLines(role: string, { perm }: RoleGetResponse): ByteString {
-  // Root may do everything without being told so.
+  // The root role implicitly has every permission.
   const everything = `\t${rangeText('', openEnd)}`;
   const may = (...types: readonly string[]): readonly string[] =>
     role === 'root'
@@ -178,8 +178,8 @@ function roleLines(role: string, { perm }: RoleGetResponse): ByteString {
   );
 }
 
-export function shownRole(role: string, response: RoleGetResponse): Shown {
-  return shownMessage(schema.roleGetResponse, response, {
+export function roleOutput(role: string, response: RoleGetResponse): CtlOutput {
+  return messageOutput(schema.roleGetResponse, response, {
     simple: () => roleLines(role, response),
     fields: () =>
       join([
@@ -193,8 +193,8 @@ export function shownRole(role: string, response: RoleGetResponse): Shown {
   });
 }
 
-function shownRoles(response: RoleListResponse): Shown {
-  return shownMessage(schema.roleListResponse, response, {
+function rolesOutput(response: RoleListResponse): CtlOutput {
+  return messageOutput(schema.roleListResponse, response, {
     simple: () => lines(...response.roles.map(toText)),
     fields: () =>
       join([

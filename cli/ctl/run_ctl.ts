@@ -1,6 +1,6 @@
 /**
- * `detcd ctl`: from a command line to an exit code. The words that are no flags name the command; then its flags and the global ones are read,
- * then those of the environment; then it runs. Mistakes and failures are one sentence on stderr.
+ * The entry point of `detcd ctl`. Finds the command among the positional arguments, parses its flags and the
+ * environment, and runs it.
  */
 import { fromText } from '../../core/base/bytes.ts';
 import { version as build } from '../../core/version.ts';
@@ -19,7 +19,7 @@ import {
   globalFlags,
   parseFlags,
   readEnvironment,
-  wordPositions,
+  positionalIndexes,
 } from './flags.ts';
 import { ValueError } from './go_values.ts';
 import { compaction, del, get, put } from './kv.ts';
@@ -28,17 +28,17 @@ import { leaseCommands } from './lease.ts';
 import { elect, lock } from './lock.ts';
 import { memberCommands } from './member.ts';
 import { makeMirror } from './mirror.ts';
-import { type Form, forms, textOf } from './output.ts';
+import { type OutputFormat, outputFormats, renderOutput } from './output.ts';
 import { snapshotCommands } from './snapshot.ts';
 import { watch } from './watch.ts';
 import { alarmCommands } from './alarm.ts';
 
-/** Runs one command line and returns its exit code. Mistakes and failures go to stderr. */
+/** Runs one command line and returns its exit code. Errors go to stderr. */
 export function runCtl(args: readonly string[], io: CtlIo): Promise<number> {
   return exitCodeOf(dispatch(args, io), io);
 }
 
-/** The same for a command that is known, and the words and flags after it. */
+/** Like `runCtl`, for a given command and the arguments after its name. */
 export function runKnown(command: CtlCommand, args: readonly string[], io: CtlIo): Promise<number> {
   return exitCodeOf(runParsed(command, args, io), io);
 }
@@ -66,7 +66,7 @@ async function dispatch(args: readonly string[], io: CtlIo): Promise<void> {
         ctlExit.error,
         `unknown command ${JSON.stringify(words[0])} for "detcd ctl"\nRun 'detcd ctl --help' for usage.`,
       );
-    // Flags are checked all the same.
+    // Validate the flags even though only the help is printed.
     parseFlags(rest, new FlagValues([...globalFlags, boolFlag('cluster', '')]));
     io.out(fromText(helpOf(words[0] === 'help' ? words.slice(1) : words)));
     return;
@@ -91,17 +91,17 @@ async function runParsed(command: CtlCommand, rest: readonly string[], io: CtlIo
   await runCommand(command, parsed, flags, io);
 }
 
-interface Found {
-  /** Null: none is named, or only a group. */
+interface CommandMatch {
+  /** Null if the arguments name no command, or only a group such as `lease`. */
   readonly command: CtlCommand | null;
-  /** The words that are no flags. */
+  /** The positional arguments. */
   readonly words: readonly string[];
-  /** The command line without the command. */
+  /** All arguments except the command name. */
   readonly rest: readonly string[];
 }
 
-function findCommand(args: readonly string[]): Found {
-  const positions = wordPositions(args, [...globalFlags, boolFlag('cluster', '')]);
+function findCommand(args: readonly string[]): CommandMatch {
+  const positions = positionalIndexes(args, [...globalFlags, boolFlag('cluster', '')]);
   const words = positions.map((position) => args[position] as string);
   for (const count of [2, 1]) {
     const command = words.length < count ? undefined : commandNamed(words.slice(0, count).join(' '));
@@ -118,8 +118,8 @@ async function runCommand(
   flags: FlagValues,
   io: CtlIo,
 ): Promise<void> {
-  const form = flags.text('write-out') as Form;
-  if (!forms.includes(form)) throw new CtlFailure(ctlExit.badFeature, 'unsupported output format');
+  const form = flags.text('write-out') as OutputFormat;
+  if (!outputFormats.includes(form)) throw new CtlFailure(ctlExit.badFeature, 'unsupported output format');
   const given = flags.list('endpoints');
   const endpoints = given.length === 0 ? ['127.0.0.1:2379'] : given;
   const opened: CtlClient[] = [];
@@ -134,21 +134,21 @@ async function runCommand(
       if (choice.isAnonymous !== true) await signIn(client, flags, io);
       return client;
     },
-    show: (shown) => io.out(textOf(shown, form, flags.isSet('hex'))),
-    say: (line) => io.out(fromText(`${line}\n`)),
+    show: (output) => io.out(renderOutput(output, form, flags.isSet('hex'))),
+    println: (line) => io.out(fromText(`${line}\n`)),
   };
   try {
     if (flags.text('discovery-srv') !== '')
-      throw badArgs('--discovery-srv: endpoints from SRV records are not looked up; give --endpoints');
+      throw badArgs('--discovery-srv: SRV discovery is not supported; use --endpoints');
     await command.run(ctl, args);
   } finally {
     for (const client of opened) client.close();
   }
 }
 
-function newClient(flags: FlagValues, standard: readonly string[], choice: ConnectChoice): CtlClient {
+function newClient(flags: FlagValues, defaults: readonly string[], choice: ConnectChoice): CtlClient {
   return new CtlClient({
-    endpoints: choice.endpoints ?? standard,
+    endpoints: choice.endpoints ?? defaults,
     tls: choice.tls ?? tlsChoiceOf(flags),
     dialTimeoutMs: flags.durationMs('dial-timeout'),
     commandTimeoutMs: flags.durationMs('command-timeout'),
@@ -158,10 +158,10 @@ function newClient(flags: FlagValues, standard: readonly string[], choice: Conne
   });
 }
 
-/** Passwords that were asked for, so that a command with many connections asks once. */
+/** Caches a typed password, so that a command with several connections prompts only once. */
 const typedPasswords = new WeakMap<FlagValues, string>();
 
-/** --user NAME:PASSWORD, or NAME and --password, or NAME and a question. */
+/** Authenticates with --user NAME:PASSWORD, or NAME and --password, or NAME and a prompt. */
 async function signIn(client: CtlClient, flags: FlagValues, io: CtlIo): Promise<void> {
   const user = flags.text('user');
   if (user === '') return;
@@ -184,14 +184,14 @@ async function signIn(client: CtlClient, flags: FlagValues, io: CtlIo): Promise<
 const version: CtlCommand = {
   name: 'version',
   usage: '',
-  summary: 'prints the version of this program and of the API that it speaks',
+  summary: 'prints the program and API versions',
   async run(ctl) {
-    ctl.say(`detcd ctl version: ${build}`);
-    ctl.say('API version: 3.4');
+    ctl.println(`detcd ctl version: ${build}`);
+    ctl.println('API version: 3.4');
   },
 };
 
-/** Everything that `detcd ctl` can do, in the order of the help. */
+/** All commands, in help order. */
 const ctlCommands: readonly CtlCommand[] = [
   put,
   get,
@@ -213,13 +213,13 @@ const ctlCommands: readonly CtlCommand[] = [
   version,
 ];
 
-/** The longest name and a space. */
+/** The width of the longest flag name plus a space. */
 const flagWidth = 'initial-advertise-peer-urls'.length + 1;
 
-function flagLine({ name, short, kind, standard, help }: FlagSpec): string {
+function flagLine({ name, short, kind, defaultValue: defaults, help }: FlagSpec): string {
   const letter = short === undefined ? '    ' : `-${short}, `;
-  const isPlain = kind === 'bool' ? standard === 'false' : standard === '';
-  return `  ${letter}--${name.padEnd(flagWidth)}${help}${isPlain ? '' : ` (${standard})`}`;
+  const isPlain = kind === 'bool' ? defaults === 'false' : defaults === '';
+  return `  ${letter}--${name.padEnd(flagWidth)}${help}${isPlain ? '' : ` (${defaults})`}`;
 }
 
 function flagLines(flags: readonly FlagSpec[]): string {
@@ -231,9 +231,9 @@ function commandLines(commands: readonly CtlCommand[]): string {
 }
 
 const more =
-  'Global flags: `detcd ctl help`. Each may also come from the environment: ETCDCTL_ENDPOINTS is --endpoints.';
+  'Global flags: `detcd ctl help`. Each can also be set in the environment: ETCDCTL_ENDPOINTS sets --endpoints.';
 
-/** About everything, a group of commands (`lease`), or one command. */
+/** Returns the help for one command, a group such as `lease`, or the whole program. */
 function helpOf(words: readonly string[]): string {
   const name = words.join(' ');
   const command = commandNamed(name);
@@ -244,25 +244,25 @@ function helpOf(words: readonly string[]): string {
   }
   const group = ctlCommands.filter((one) => one.name.startsWith(`${words[0]} `));
   if (group.length > 0) return `usage: detcd ctl ${words[0]} COMMAND\n\n${commandLines(group)}\n\n${more}\n`;
-  return `usage: detcd ctl COMMAND [flags] [words]
+  return `usage: detcd ctl COMMAND [flags] [args]
 
-Asks and commands etcd members, detcd's or etcd's own, in etcdctl's words.
+An etcdctl-compatible client for detcd and etcd servers.
 
 ${commandLines(ctlCommands)}
 
 global flags:
 ${flagLines(globalFlags)}
 
-Each global flag may also come from the environment: ETCDCTL_ENDPOINTS is --endpoints.
-\`detcd ctl COMMAND --help\` tells more of a command.
+Each global flag can also be set in the environment: ETCDCTL_ENDPOINTS sets --endpoints.
+\`detcd ctl COMMAND --help\` describes a command.
 `;
 }
 
 function commandNamed(name: string): CtlCommand | undefined {
-  return ctlCommands.find((one) => one.name === name || one.otherNames?.includes(name) === true);
+  return ctlCommands.find((one) => one.name === name || one.aliases?.includes(name) === true);
 }
 
-/** Whether there are commands of two words that begin with this one. */
+/** Whether `word` is the first word of a two-word command. */
 function isGroup(word: string): boolean {
   return ctlCommands.some(({ name }) => name.startsWith(`${word} `));
 }

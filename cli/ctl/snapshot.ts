@@ -1,6 +1,6 @@
 /**
- * `snapshot save`, `status` and `restore`. A snapshot's file is the database and then its SHA-256; what is no whole database is refused
- * before anything is written.
+ * `snapshot save`, `status` and `restore`. A snapshot file is the database followed by its SHA-256. `restore`
+ * validates the file before it writes anything.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -31,13 +31,13 @@ import { errorOf } from './connection.ts';
 import { type NamedPeer, restoreSnapshot } from './data_directory.ts';
 import { badArgs, ctlExit, CtlFailure, fileReason } from './failure.ts';
 import { boolFlag, type FlagValues, textFlag } from './flags.ts';
-import { fieldLine, join, lines, type Shown, tableOf } from './output.ts';
+import { fieldLine, join, lines, type CtlOutput, tableOf } from './output.ts';
 import { humanBytes } from './go_format.ts';
 
 const save: CtlCommand = {
   name: 'snapshot save',
   usage: 'FILE',
-  summary: "writes a member's database, and its SHA-256 behind it, to FILE",
+  summary: "saves a member's database, followed by its SHA-256, to FILE",
   async run(ctl, { words: [path, ...more] }) {
     if (path === undefined || more.length > 0) throw badArgs('snapshot save expects one argument');
     if (ctl.endpoints.length > 1)
@@ -47,14 +47,14 @@ const save: CtlCommand = {
       );
     const client = await ctl.connect();
     await saveSnapshot(client, path);
-    ctl.say(`Snapshot saved at ${path}`);
+    ctl.println(`Snapshot saved at ${path}`);
   },
 };
 
 const status: CtlCommand = {
   name: 'snapshot status',
   usage: 'FILE',
-  summary: 'tells of a snapshot or a database: hash, revision, keys, size',
+  summary: 'prints the hash, revision, key count and size of a snapshot or database',
   async run(ctl, { words: [path, ...more] }) {
     if (path === undefined || more.length > 0) throw badArgs('snapshot status requires exactly one argument');
     try {
@@ -62,11 +62,11 @@ const status: CtlCommand = {
     } catch (error) {
       throw new CtlFailure(ctlExit.error, fileReason('stat', path, error));
     }
-    ctl.show(shownSnapshot(statusOf(readSnapshotFile(path))));
+    ctl.show(snapshotOutput(statusOf(readSnapshotFile(path))));
   },
 };
 
-/** Who founds the new cluster; the flags are those of `serve`, and so are the checks. */
+/** Returns the new cluster's initial members, validating the flags as `serve` does. */
 function foundersOf(flags: FlagValues): readonly NamedPeer[] {
   const names = ['name', 'initial-cluster', 'initial-advertise-peer-urls', 'initial-cluster-token'];
   try {
@@ -85,19 +85,19 @@ const restore: CtlCommand = {
   name: 'snapshot restore',
   usage: '[flags] FILE',
   summary:
-    'makes a data directory from a snapshot, with which a member begins a new cluster; once for each of its members',
+    'creates a data directory for a new cluster from a snapshot; run it once per member',
   flags: [
-    textFlag('data-dir', 'the directory to make; absent: NAME.etcd'),
+    textFlag('data-dir', 'the directory to create (default: NAME.etcd)'),
     textFlag(
       'initial-advertise-peer-urls',
-      'where this member is reached by the others',
+      "this member's peer URLs",
       'http://localhost:2380',
     ),
     textFlag('initial-cluster', 'the members, NAME=URL,NAME=URL', 'default=http://localhost:2380'),
-    textFlag('initial-cluster-token', 'tells clusters of the same addresses apart', 'etcd-cluster'),
-    textFlag('name', 'which of the members this one is', 'default'),
-    boolFlag('skip-hash-check', 'take a file without a hash, such as a copy of a database'),
-    textFlag('wal-dir', 'where the log goes; absent: into the data directory'),
+    textFlag('initial-cluster-token', 'distinguishes clusters that have the same URLs', 'etcd-cluster'),
+    textFlag('name', "this member's name", 'default'),
+    boolFlag('skip-hash-check', 'accept a file without a hash, such as a copy of a database'),
+    textFlag('wal-dir', 'the WAL directory (default: inside the data directory)'),
   ],
   async run({ flags }, { words: [path, ...more] }) {
     if (path === undefined || more.length > 0)
@@ -111,7 +111,7 @@ const restore: CtlCommand = {
     if (walDirectory !== '' && existsSync(walDirectory))
       throw new CtlFailure(ctlExit.error, `wal-dir ${JSON.stringify(walDirectory)} exists`);
     const database = checkedDatabase(readSnapshotFile(path), flags.isSet('skip-hash-check'));
-    // Before anything is written: what is no database is told as such.
+    // Reject an invalid database before writing anything.
     statusOf(database);
     await restoreSnapshot({
       database,
@@ -126,14 +126,14 @@ const restore: CtlCommand = {
 
 export const snapshotCommands: readonly CtlCommand[] = [save, status, restore];
 
-/** Only their owner may look at what users have stored. */
+/** Snapshots contain user data, so only the owner can read them. */
 const fileMode = 0o600;
 
 function notSaved(reason: string): CtlFailure {
   return new CtlFailure(ctlExit.io, reason);
 }
 
-/** Writes what the member sends to a file that has its name only when it is complete and on the disk. */
+/** Downloads the snapshot to a temporary file, syncs it and renames it to `path`. */
 async function saveSnapshot(client: CtlClient, path: string): Promise<void> {
   const making = `${path}.part`;
   const file = openNew(making);
@@ -184,7 +184,7 @@ function writeAll(file: number, bytes: Uint8Array): void {
 }
 
 const hashBytes = 32;
-/** Pages are multiples of it, so what is left over is the hash (etcd: snapshot.hasChecksum). */
+/** Page sizes are multiples of this, so a remainder of 32 bytes is the hash (etcd: snapshot.hasChecksum). */
 const sectorBytes = 512;
 
 function unreadable(reason: string): CtlFailure {
@@ -193,7 +193,7 @@ function unreadable(reason: string): CtlFailure {
 
 function readSnapshotFile(path: string): Uint8Array {
   try {
-    // Go's words depend on which of the two finds that there is no file.
+    // Match Go's message for a directory.
     if (statSync(path).isDirectory()) throw unreadable(`open ${path}: is a directory`);
     return readFileSync(path);
   } catch (error) {
@@ -201,7 +201,10 @@ function readSnapshotFile(path: string): Uint8Array {
   }
 }
 
-/** The database in a snapshot's file, whose SHA-256 follows it. Throws CtlFailure if it does not fit, unless nobody asks for it. */
+/**
+ * Returns the database without its trailing SHA-256. Throws CtlFailure if the hash is missing or wrong,
+ * unless `skipsHash` is set.
+ */
 function checkedDatabase(file: Uint8Array, skipsHash: boolean): Uint8Array {
   if (file.length % sectorBytes !== hashBytes) {
     if (skipsHash) return file;
@@ -218,12 +221,12 @@ function checkedDatabase(file: Uint8Array, skipsHash: boolean): Uint8Array {
 interface SnapshotStatus {
   readonly hash: number;
   readonly revision: number;
-  /** In all buckets. */
+  /** The total across all buckets. */
   readonly keys: number;
   readonly bytes: number;
 }
 
-/** What is in a database file. Throws CtlFailure if it can't be read. */
+/** Summarizes a database file. Throws CtlFailure if it is invalid. */
 export function statusOf(file: Uint8Array): SnapshotStatus {
   try {
     const { meta, root } = readDatabase(file);
@@ -245,14 +248,14 @@ export function statusOf(file: Uint8Array): SnapshotStatus {
   }
 }
 
-/** The first eight bytes of a revision's key. */
+/** Decodes the main revision from the first 8 bytes of a revision key. */
 function mainRevision(key: ByteString): number {
   let revision = 0;
   for (let at = 0; at < 8; at++) revision = revision * 256 + key.charCodeAt(at);
   return revision;
 }
 
-function shownSnapshot({ hash, revision, keys, bytes }: SnapshotStatus): Shown {
+function snapshotOutput({ hash, revision, keys, bytes }: SnapshotStatus): CtlOutput {
   const row = [hash.toString(16), String(revision), String(keys), humanBytes(bytes)];
   return {
     simple: () => lines(row.join(', ')),

@@ -5,8 +5,8 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, FlagValues, parseFlags } from './flags.ts';
 import { parseInt64, ValueError } from './go_values.ts';
-import { fieldLine, headerFields, join, lines, type Shown, shownMessage } from './output.ts';
-import { splitLine, unquote } from './words.ts';
+import { fieldLine, headerFields, join, lines, type CtlOutput, messageOutput } from './output.ts';
+import { splitLine, unquote } from './arguments.ts';
 import {
   putFlags,
   putRequestOf,
@@ -14,9 +14,9 @@ import {
   rangeRequestOf,
   delFlags,
   deleteRequestOf,
-  shownRange,
-  shownPut,
-  shownDelete,
+  rangeOutput,
+  putOutput,
+  deleteOutput,
 } from './kv.ts';
 import * as schema from '../../core/api/kv.ts';
 
@@ -26,7 +26,7 @@ function isOperation(word: string | undefined): word is keyof typeof flagsOf {
   return word !== undefined && Object.hasOwn(flagsOf, word);
 }
 
-/** A line such as `put key value` or `get key --prefix`. */
+/** Parses a line such as `put key value` or `get key --prefix`. */
 function parseOperation(line: string): RequestOp {
   const invalid = (reason: string): CtlFailure =>
     new CtlFailure(ctlExit.invalidInput, `invalid txn request: ${line}${reason}`);
@@ -46,13 +46,13 @@ function parseOperation(line: string): RequestOp {
   }
 }
 
-/** Lines up to an empty one. */
+/** Parses lines until an empty line. */
 async function readList<Item>(
   ctl: Ctl,
   prompt: string,
   parse: (line: string) => Item,
 ): Promise<readonly Item[]> {
-  if (ctl.flags.isSet('interactive')) ctl.say(prompt);
+  if (ctl.flags.isSet('interactive')) ctl.println(prompt);
   const items: Item[] = [];
   for (;;) {
     const line = await ctl.io.readLine();
@@ -66,16 +66,16 @@ async function readList<Item>(
 export const txn: CtlCommand = {
   name: 'txn',
   usage: '[flags]',
-  summary: `reads a transaction from the input: conditions, what to do if all hold, what to do else; an empty line ends each.
-Conditions: value("KEY") = "x", and so on with mod, create, version and lease, and !=, > and <. Things to do: put, get, del`,
-  flags: [{ ...boolFlag('interactive', 'say what comes next'), short: 'i' }],
+  summary: `reads a transaction from stdin: conditions, success requests, failure requests; an empty line ends each.
+Conditions: value("KEY") = "x", and so on with mod, create, version and lease, and !=, > and <. Requests: put, get, del`,
+  flags: [{ ...boolFlag('interactive', 'prompt for each section'), short: 'i' }],
   async run(ctl, { words }) {
     if (words.length > 0) throw badArgs('txn command does not accept argument');
     const compare: readonly Compare[] = await readList(ctl, 'compares:', parseCompare);
     const success = await readList(ctl, 'success requests (get, put, del):', parseOperation);
     const failure = await readList(ctl, 'failure requests (get, put, del):', parseOperation);
     const client = await ctl.connect();
-    ctl.show(shownTxn(await client.call('txn', { compare, success, failure })));
+    ctl.show(txnOutput(await client.call('txn', { compare, success, failure })));
   },
 };
 
@@ -90,7 +90,7 @@ function invalidInput(message: string): CtlFailure {
   return new CtlFailure(ctlExit.invalidInput, message);
 }
 
-/** A condition of a transaction, such as `mod("key") > "3"`. Throws CtlFailure. */
+/** Parses a comparison such as `mod("key") > "3"`. Throws CtlFailure. */
 export function parseCompare(line: string): Compare {
   const open = line.indexOf('(');
   const parts = open < 0 ? null : readParts(line.slice(open + 1));
@@ -103,13 +103,13 @@ export function parseCompare(line: string): Compare {
   return compare({ key, result }, value);
 }
 
-interface Parts {
+interface CompareParts {
   readonly key: ByteString;
   readonly sign: string;
   readonly value: ByteString;
 }
 
-function readParts(text: string): Parts | null {
+function readParts(text: string): CompareParts | null {
   const key = unquote(text.trimStart());
   const between = key === null ? null : /^\)\s*(\S+)\s+(.*)$/.exec(key.rest);
   if (key === null || between === null) return null;
@@ -119,9 +119,9 @@ function readParts(text: string): Parts | null {
 }
 
 type Base = Pick<Compare, 'key' | 'result'>;
-type Made = (base: Base, value: ByteString) => Compare;
+type CompareBuilder = (base: Base, value: ByteString) => Compare;
 
-function targetOf(target: string, line: string): Made {
+function targetOf(target: string, line: string): CompareBuilder {
   const number = (value: ByteString, radix: 10 | 16 = 10): bigint => {
     try {
       return parseInt64(toText(value), radix);
@@ -150,29 +150,29 @@ function targetOf(target: string, line: string): Made {
   }
 }
 
-type Answer = TxnResponse['responses'][number];
+type OpResponse = TxnResponse['responses'][number];
 
-function shownAnswer(answer: Answer): Shown {
-  if (answer.kind === 'range') return shownRange(answer.range);
-  if (answer.kind === 'put') return shownPut(answer.put);
-  if (answer.kind === 'delete_range') return shownDelete(answer.delete_range);
-  return shownTxn(answer.txn);
+function opOutput(op: OpResponse): CtlOutput {
+  if (op.kind === 'range') return rangeOutput(op.range);
+  if (op.kind === 'put') return putOutput(op.put);
+  if (op.kind === 'delete_range') return deleteOutput(op.delete_range);
+  return txnOutput(op.txn);
 }
 
-function shownTxn(response: TxnResponse): Shown {
+function txnOutput(response: TxnResponse): CtlOutput {
   const { header, succeeded, responses } = response;
-  const answers = responses.map(shownAnswer);
-  return shownMessage(schema.txnResponse, response, {
+  const outputs = responses.map(opOutput);
+  return messageOutput(schema.txnResponse, response, {
     simple: (hex) =>
       join([
         lines(succeeded ? 'SUCCESS' : 'FAILURE'),
-        ...answers.flatMap((answer) => [lines(''), answer.simple(hex)]),
+        ...outputs.flatMap((op) => [lines(''), op.simple(hex)]),
       ]),
     fields: () =>
       join([
         headerFields(header),
         fieldLine('Succeeded', succeeded),
-        ...answers.map((answer) => answer.fields?.() ?? emptyByteString),
+        ...outputs.map((op) => op.fields?.() ?? emptyByteString),
       ]),
   });
 }

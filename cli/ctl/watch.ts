@@ -1,4 +1,4 @@
-/** `watch`: prints what changes, and runs a program for each event. It goes on until somebody ends it. */
+/** `watch` prints events, and optionally runs a program for each, until it is interrupted. */
 import { errors } from '../../core/api/errors.ts';
 import { responseHeader } from '../../core/api/kv.ts';
 import * as schema from '../../core/api/watch.ts';
@@ -14,35 +14,38 @@ import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, FlagValues, int64Flag, parseFlags } from './flags.ts';
 import { ValueError } from './go_values.ts';
 import { pairLines } from './kv.ts';
-import { fieldLine, headerFields, join, lines, pairFields, type Shown, shownMessage } from './output.ts';
+import { fieldLine, headerFields, join, lines, pairFields, type CtlOutput, messageOutput } from './output.ts';
 import { messageToGoJson } from './go_json.ts';
 import { goQuote } from './go_format.ts';
 import { runProgram } from './process_io.ts';
-import { splitLine } from './words.ts';
+import { splitLine } from './arguments.ts';
 
-/** One wait of many. */
+/** The timeout of each wait in `drain`. */
 const drainMs = 60 * 60 * 1000;
 
 const flags = [
   boolFlag('prefix', 'all keys that begin with KEY'),
-  boolFlag('prev-kv', 'print the pairs as they were before'),
-  int64Flag('rev', 'from this revision on; 0: from now on'),
+  boolFlag('prev-kv', 'print the previous key-value pairs'),
+  int64Flag('rev', 'start at this revision; 0: the next one'),
 ];
 
 /** What to watch, and a program that is run for every event. */
-interface Watched {
+interface WatchSpec {
   readonly options: WatchOptions;
   readonly program: readonly string[];
 }
 
 type Environment = Ctl['io']['environment'];
 
-/** Words before `--` name keys, those after it a program; the keys may come from the environment instead. */
+/**
+ * Arguments before `--` are keys, and those after it are the program. The keys may come from the environment
+ * instead.
+ */
 function watchedOf(
   { words, beforeDash }: CtlArguments,
   values: FlagValues,
   environment: Environment,
-): Watched {
+): WatchSpec {
   const given = words.slice(0, beforeDash);
   const [envKey = '', envEnd = ''] = [
     environment['ETCDCTL_WATCH_KEY'],
@@ -69,7 +72,7 @@ function cancelReason({ compact_revision: compacted, cancel_reason: reason }: Wa
   return reason === '' ? errors.futureRevision.message : toText(reason);
 }
 
-/** Prints what watches tell, one after the other, and runs their programs. */
+/** Prints watch responses in order and runs their programs. */
 class Printer implements ClientObserver {
   readonly programs = new Map<number, readonly string[]>();
   private readonly ctl: Ctl;
@@ -98,8 +101,8 @@ class Printer implements ClientObserver {
     const { ctl } = this;
     const { header, events, canceled } = response;
     if (canceled) ctl.io.err(`watch was canceled (${cancelReason(response)})\n`);
-    else if (events.length === 0) ctl.say(`progress notify: ${header.revision}`);
-    ctl.show(shownWatch(response));
+    else if (events.length === 0) ctl.println(`progress notify: ${header.revision}`);
+    ctl.show(watchOutput(response));
     const program = this.programs.get(watch) ?? [];
     for (const { type, kv } of program.length === 0 ? [] : events) {
       const code = await runProgram(program, {
@@ -116,22 +119,22 @@ class Printer implements ClientObserver {
   }
 }
 
-async function begin(client: CtlClient, printer: Printer, { options, program }: Watched): Promise<void> {
-  // Ids count up from 1, as the client gives them.
+async function begin(client: CtlClient, printer: Printer, { options, program }: WatchSpec): Promise<void> {
+  // The client assigns watch ids sequentially from 1.
   printer.programs.set(printer.programs.size + 1, program);
   const handle = await client.run(client.api.watch(options));
   void drain(client, handle);
 }
 
-/** What the printer has printed is not to be kept for a script, too. */
+/** Discards the handle's responses so that they don't accumulate. `Printer` receives them separately. */
 async function drain(client: CtlClient, handle: WatchHandle): Promise<void> {
   for (;;) {
-    const answer = await client.run(handle.next(drainMs));
-    if (answer?.kind === 'canceled' || answer?.kind === 'compacted') return;
+    const update = await client.run(handle.next(drainMs));
+    if (update?.kind === 'canceled' || update?.kind === 'compacted') return;
   }
 }
 
-/** Reads `watch KEY`, `progress` and so on, line by line. */
+/** Reads `watch KEY` commands from stdin, one per line. */
 async function interact(ctl: Ctl, client: CtlClient, printer: Printer): Promise<never> {
   for (;;) {
     const line = await ctl.io.readLine();
@@ -154,8 +157,8 @@ async function interact(ctl: Ctl, client: CtlClient, printer: Printer): Promise<
 
 export const watch: CtlCommand = {
   name: 'watch',
-  usage: '[flags] KEY [RANGE_END] [-- PROGRAM WORDS...]',
-  summary: `prints changes of a key, or of all keys from KEY to below RANGE_END, until it is ended; PROGRAM is run for each, with
+  usage: '[flags] KEY [RANGE_END] [-- PROGRAM ARGS...]',
+  summary: `prints changes to a key, or to [KEY, RANGE_END), until interrupted; runs PROGRAM for each event, with
 ETCD_WATCH_KEY, _VALUE, _EVENT_TYPE and _REVISION in its environment. ETCDCTL_WATCH_KEY and _RANGE_END stand for KEY and RANGE_END`,
   flags: [...flags, { ...boolFlag('interactive', 'read lines such as `watch KEY`'), short: 'i' }],
   async run(ctl, args) {
@@ -200,10 +203,10 @@ function json({ header, events, compact_revision, canceled, created }: WatchResp
   ].join(',');
 }
 
-function shownWatch(response: WatchResponse): Shown {
+function watchOutput(response: WatchResponse): CtlOutput {
   const { header, events } = response;
   return {
-    ...shownMessage(
+    ...messageOutput(
       schema.watchResponse,
       { ...response, watch_id: 0 },
       {

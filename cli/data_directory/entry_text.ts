@@ -1,6 +1,6 @@
 /**
- * Entries of the log in words, etcd's own among them: requests of the v3 and the v2 store, changes of the membership. Passwords and their
- * hashes are never shown.
+ * Formats Raft log entries, from detcd or etcd: v3 and v2 requests and membership changes. Passwords and
+ * their hashes are never printed.
  */
 import type {
   Compare,
@@ -18,30 +18,30 @@ import { type ByteString, toBytes } from '../../core/base/bytes.ts';
 import { ProtobufError, ProtobufReader } from '../../core/base/protobuf.ts';
 import { type Entry, EntryType } from '../../core/raft/entry.ts';
 import {
-  fieldWords,
+  formatFields,
   hexId,
   jsonText,
-  type MessageWords,
+  type MessageFormat,
   quoted,
-  type Show,
+  type FieldFormat,
   unknownField,
 } from './readable.ts';
 
 type EntryKind = 'empty' | 'conf change' | 'v2 request' | 'request' | 'unknown';
 
-interface EntryWords {
+interface EntryDescription {
   readonly kind: EntryKind;
   readonly text: string;
 }
 
-/** What an entry's data says; never throws. */
-export function entryWords(entry: Entry): EntryWords {
+/** Describes an entry's data. Malformed data is described as 'unknown'. */
+export function describeEntry(entry: Entry): EntryDescription {
   const { data, type } = entry;
   try {
     if (type === EntryType.confChange) return { kind: 'conf change', text: confChange(data) };
     if (type === EntryType.confChangeV2) return { kind: 'conf change', text: confChangeV2(data) };
-    if (data.length === 0) return { kind: 'empty', text: 'a leader opened its term' };
-    const v2 = v2Words(data);
+    if (data.length === 0) return { kind: 'empty', text: "the first entry of a leader's term" };
+    const v2 = formatV2Request(data);
     return v2 === null ? { kind: 'request', text: raftRequest(data) } : { kind: 'v2 request', text: v2 };
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
@@ -64,7 +64,7 @@ function confChange(data: Uint8Array): string {
   while (reader.next()) {
     if (reader.field === 2) type = reader.uint();
     else if (reader.field === 3) node = reader.uint64();
-    else if (reader.field === 4) context = contextWords(reader.bytes());
+    else if (reader.field === 4) context = formatContext(reader.bytes());
     else reader.skip();
   }
   return `${changeName(type)} ${hexId(node)}${context}`;
@@ -73,16 +73,16 @@ function confChange(data: Uint8Array): string {
 function confChangeV2(data: Uint8Array): string {
   const reader = new ProtobufReader(data);
   const parts: string[] = [];
-  const transitions = ['', ' (joint, left by itself)', ' (joint, left on request)'];
+  const transitions = ['', ' (joint, left automatically)', ' (joint, left on request)'];
   let transition = 0;
   let context = '';
   while (reader.next()) {
     if (reader.field === 1) transition = reader.uint();
     else if (reader.field === 2) parts.push(singleChange(reader.message()));
-    else if (reader.field === 3) context = contextWords(reader.bytes());
+    else if (reader.field === 3) context = formatContext(reader.bytes());
     else reader.skip();
   }
-  // Without a transition of its own, an empty change is the way out of a joint configuration.
+  // An empty change with the default transition leaves the joint configuration.
   const nothing = transition === 0 ? 'leave the joint configuration' : 'no change';
   const changes = parts.length === 0 ? nothing : parts.join(', ');
   return `${changes}${transitions[transition] ?? ` (transition ${transition})`}${context}`;
@@ -99,14 +99,14 @@ function singleChange(reader: ProtobufReader): string {
   return `${changeName(type)} ${hexId(node)}`;
 }
 
-/** A member has several addresses, and they are what one looks for. */
+/** Larger than the usual limit, so that all of a member's URLs are printed. */
 const contextBytesMax = 512;
 
-function contextWords(bytes: Uint8Array): string {
+function formatContext(bytes: Uint8Array): string {
   return bytes.length === 0 ? '' : ` ${jsonText(bytes, contextBytesMax)}`;
 }
 
-/** raft_internal's header (field 100) and the first version's id. */
+/** The field numbers of InternalRaftRequest's header and its legacy ID. */
 const headerField = 100;
 const idField = 1;
 
@@ -114,27 +114,27 @@ const idField = 1;
 function raftRequest(data: Uint8Array): string {
   const reader = new ProtobufReader(data);
   const parts: string[] = [];
-  let who = '';
+  let userSuffix = '';
   while (reader.next()) {
-    if (reader.field === headerField) who = userWords(reader.message());
+    if (reader.field === headerField) userSuffix = formatUser(reader.message());
     else if (reader.field === idField) reader.skip();
     else parts.push(requestField(reader));
   }
   if (parts.length === 0) throw new ProtobufError('no request');
-  return parts.join(', ') + who;
+  return parts.join(', ') + userSuffix;
 }
 
 function requestField(reader: ProtobufReader): string {
   const kind = kvKinds[reader.field];
-  if (kind !== undefined) return kvWords(decodeRequest(kind, reader.bytes()) as RequestOp);
+  if (kind !== undefined) return formatKvRequest(decodeRequest(kind, reader.bytes()) as RequestOp);
   const known = requestSchema[reader.field];
   if (known === undefined) return `unknown request: ${unknownField(reader)}`;
   const [name, fields] = known;
-  const words = fieldWords(reader.message(), fields);
-  return words === '' ? name : `${name} ${words}`;
+  const formatted = formatFields(reader.message(), fields);
+  return formatted === '' ? name : `${name} ${formatted}`;
 }
 
-function userWords(header: ProtobufReader): string {
+function formatUser(header: ProtobufReader): string {
   let user = '';
   while (header.next()) {
     if (header.field === 2) user = ` by user ${quoted(header.bytes())}`;
@@ -143,15 +143,15 @@ function userWords(header: ProtobufReader): string {
   return user;
 }
 
-/** Txns in txns that are told; those in them are too deep to be read, and there may be any number of levels. */
-const levelsShown = 8;
+/** Transactions can nest without limit. Levels deeper than this are elided. */
+const levelsMax = 8;
 
-/** A put, range, delete or txn in words. */
-function kvWords(request: RequestOp, levels = levelsShown): string {
-  if (request.kind === 'put') return putWords(request.put);
-  if (request.kind === 'range') return rangeWords(request.range);
-  if (request.kind === 'delete_range') return deleteWords(request.delete_range);
-  return levels === 0 ? 'txn ...' : txnWords(request.txn, levels - 1);
+/** Formats a put, range, delete or txn request. */
+function formatKvRequest(request: RequestOp, levels = levelsMax): string {
+  if (request.kind === 'put') return formatPut(request.put);
+  if (request.kind === 'range') return formatRange(request.range);
+  if (request.kind === 'delete_range') return formatDelete(request.delete_range);
+  return levels === 0 ? 'txn ...' : formatTxn(request.txn, levels - 1);
 }
 
 function show(text: ByteString): string {
@@ -166,14 +166,14 @@ function flags(request: object, names: readonly string[]): string {
     .join('');
 }
 
-function putWords(put: PutRequest): string {
+function formatPut(put: PutRequest): string {
   const lease = put.lease === undefined || put.lease === 0n ? '' : ` lease ${hexId(put.lease)}`;
   const value = put.ignore_value === true ? '' : ` = ${show(put.value ?? ('' as ByteString))}`;
   return `put ${show(put.key)}${value}${lease}${flags(put, ['prev_kv', 'ignore_value', 'ignore_lease'])}`;
 }
 
-/** One key, or an interval; an end of one zero byte means that there is none. */
-function keysWords(key: ByteString, end: ByteString | undefined): string {
+/** Formats a key or a range. An end of "\0" means that the range is unbounded. */
+function formatKeys(key: ByteString, end: ByteString | undefined): string {
   if (end === undefined || end === '') return show(key);
   return end === '\0' ? `[${show(key)}, end)` : `[${show(key)}, ${show(end)})`;
 }
@@ -192,34 +192,34 @@ const rangeOptions = [
   'max_create_revision',
 ] as const;
 
-function rangeWords(range: RangeRequest): string {
-  return `get ${keysWords(range.key, range.range_end)}${flags(range, rangeOptions)}`;
+function formatRange(range: RangeRequest): string {
+  return `get ${formatKeys(range.key, range.range_end)}${flags(range, rangeOptions)}`;
 }
 
-function deleteWords(request: DeleteRangeRequest): string {
-  return `delete ${keysWords(request.key, request.range_end)}${flags(request, ['prev_kv'])}`;
+function formatDelete(request: DeleteRangeRequest): string {
+  return `delete ${formatKeys(request.key, request.range_end)}${flags(request, ['prev_kv'])}`;
 }
 
-function txnWords({ compare, success, failure }: TxnRequest, levels: number): string {
-  const condition = compare.length === 0 ? '' : ` if ${compare.map(compareWords).join(' and ')}`;
+function formatTxn({ compare, success, failure }: TxnRequest, levels: number): string {
+  const condition = compare.length === 0 ? '' : ` if ${compare.map(formatCompare).join(' and ')}`;
   const otherwise = failure.length === 0 ? '' : ` else ${operations(failure, levels)}`;
   return `txn${condition} then ${operations(success, levels)}${otherwise}`;
 }
 
 function operations(list: readonly RequestOp[], levels: number): string {
-  return `{${list.map((op) => kvWords(op, levels)).join('; ')}}`;
+  return `{${list.map((op) => formatKvRequest(op, levels)).join('; ')}}`;
 }
 
-const signs: Readonly<Record<CompareResult, string>> = {
+const operators: Readonly<Record<CompareResult, string>> = {
   EQUAL: '=',
   GREATER: '>',
   LESS: '<',
   NOT_EQUAL: '!=',
 };
 
-function compareWords(compare: Compare): string {
-  const left = `${compare.target.toLowerCase()}(${keysWords(compare.key, compare.range_end)})`;
-  return `${left} ${signs[compare.result]} ${operand(compare)}`;
+function formatCompare(compare: Compare): string {
+  const left = `${compare.target.toLowerCase()}(${formatKeys(compare.key, compare.range_end)})`;
+  return `${left} ${operators[compare.result]} ${operand(compare)}`;
 }
 
 function operand(compare: Compare): string {
@@ -231,7 +231,7 @@ function operand(compare: Compare): string {
 
 const methods: readonly string[] = ['GET', 'QGET', 'PUT', 'POST', 'DELETE', 'HEAD', 'SYNC'];
 
-/** etcdserverpb.Request: its texts and numbers but for the id, in the order of the fields. */
+/** The names of etcdserverpb.Request's string and number fields, by field number. */
 const texts: Readonly<Record<number, string>> = { 3: 'path', 4: 'value', 6: 'prev_value' };
 const numbers: Readonly<Record<number, string>> = {
   5: 'dir',
@@ -249,10 +249,13 @@ const numbers: Readonly<Record<number, string>> = {
 };
 
 /**
- * A request of the old API in words, null if the data is none: `PUT /0/version "3.4.0"`, then what is not at its default. Its second
- * field is the method; in an InternalRaftRequest it is a message, and no method's name reads as one. Throws ProtobufError.
+ * Formats a v2 request, such as `PUT /0/version "3.4.0"`, followed by its non-default options. Returns null
+ * if `data` is not a v2 request. Throws ProtobufError.
+ *
+ * Field 2 distinguishes the two types. It is an HTTP method in a v2 request and a message in an
+ * InternalRaftRequest.
  */
-function v2Words(data: Uint8Array): string | null {
+function formatV2Request(data: Uint8Array): string | null {
   const reader = new ProtobufReader(data);
   const method = methodOf(reader);
   if (method === null) return null;
@@ -281,33 +284,33 @@ function nextField(reader: ProtobufReader): number {
 
 function textPart(name: string, bytes: Uint8Array): string {
   if (bytes.length === 0) return '';
-  const shown = quoted(bytes);
+  const printed = quoted(bytes);
   if (name === 'value') return jsonText(bytes);
-  if (name === 'path') return /^"[\w/.-]+"$/.test(shown) ? shown.slice(1, -1) : shown;
-  return `${name}=${shown}`;
+  if (name === 'path') return /^"[\w/.-]+"$/.test(printed) ? printed.slice(1, -1) : printed;
+  return `${name}=${printed}`;
 }
 
-// prev_exist false is a condition of its own, but then it is a pointer that may be absent: etcd writes it only if it is set.
+// etcd writes prev_exist only if it is set, so false is meaningful and must be printed.
 function numberPart(name: string, value: bigint): string {
   if (name === 'prev_exist') return `prev_exist=${value !== 0n}`;
   return value === 0n ? '' : `${name}=${BigInt.asIntN(64, value)}`;
 }
 
-/** Fields that must not be shown: an etcd 3.4 has some of them in its log in the clear. */
+/** The names of fields to redact. etcd 3.4 logs some of them in plaintext. */
 const secret = /password|token/i;
 
-/** A message's fields by number, named as in the protocol. An enum that is absent has its first value. */
-export function wordsOf({ fields }: Pick<AnySchema, 'fields'>): MessageWords {
+/** Derives a `MessageFormat` from a schema. An absent enum is printed as its first value. */
+export function messageFormatOf({ fields }: Pick<AnySchema, 'fields'>): MessageFormat {
   return Object.fromEntries(
     fields.map((field) => {
       const { number, name, type } = field;
-      const shown = [name, showOf(field)] as const;
-      return [number, type.kind === 'enum' ? ([...shown, type.names[0]] as const) : shown];
+      const printed = [name, fieldFormatOf(field)] as const;
+      return [number, type.kind === 'enum' ? ([...printed, type.names[0]] as const) : printed];
     }),
-  ) as MessageWords;
+  ) as MessageFormat;
 }
 
-function showOf({ name, type }: NamedField): Show {
+function fieldFormatOf({ name, type }: NamedField): FieldFormat {
   switch (type.kind) {
     case 'bytes':
     case 'string':
@@ -320,24 +323,24 @@ function showOf({ name, type }: NamedField): Show {
     case 'enum':
       return type.names;
     case 'message':
-      return wordsOf(type.schema());
+      return messageFormatOf(type.schema());
     default:
       return 'number';
   }
 }
 
-/** By the field's number: requests that are told like a command (see kvWords). */
+/** The key-value request kinds by field number. `formatKvRequest` prints these like commands. */
 const kvKinds: Readonly<Record<number, RequestOp['kind']>> = Object.fromEntries(
   (['range', 'put', 'delete_range', 'txn'] as const).map((kind) => [raftFields[kind].number, kind]),
 );
 
-/** By the field's number, of all others: the request's name and its fields. */
-const requestSchema: Readonly<Record<number, readonly [name: string, fields: MessageWords]>> =
+/** The name and format of every other request, by field number. */
+const requestSchema: Readonly<Record<number, readonly [name: string, fields: MessageFormat]>> =
   Object.fromEntries(
     (Object.keys(raftFields) as RaftKind[])
       .filter((kind) => kvKinds[raftFields[kind].number] === undefined)
       .map((kind) => {
         const { number, schema } = raftFields[kind];
-        return [number, [kind.replaceAll('_', ' '), wordsOf(schema)]];
+        return [number, [kind.replaceAll('_', ' '), messageFormatOf(schema)]];
       }),
   );

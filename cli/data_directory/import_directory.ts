@@ -1,6 +1,6 @@
 /**
- * Directories of real members as the start of a run. One directory goes on alone, whatever cluster it is of. Of several each must be of
- * another member of one cluster, and none may be missing.
+ * Reads real data directories as the initial state of a simulation. A single directory runs as a one-member
+ * cluster. Several directories must cover every member of one cluster exactly once.
  */
 import { type ByteString, equalBytes, fromText, toText } from '../../core/base/bytes.ts';
 import { type NodeId, NodeIdTable } from '../../core/base/ids.ts';
@@ -29,15 +29,15 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { hexId } from './readable.ts';
 
 export interface ImportedMember {
-  /** As the person named it. */
+  /** The path as the user wrote it. */
   readonly path: string;
-  readonly examined: Examined;
+  readonly inspection: DirectoryInspection;
   readonly directory: ImportedDirectory;
 }
 
 /**
- * Reads directories of one cluster: of one member, or of all. They come in the order of their members' ids, so that it does not
- * matter in which order they are named. Throws UsageError that names the directory.
+ * Reads the directories of one member or of a whole cluster. Sorts them by member id, so that argument order
+ * does not affect the run. Throws a UsageError that names the invalid directory.
  */
 export function readImports(command: string, paths: readonly string[]): readonly ImportedMember[] {
   const found = paths.map((path) => readOne(command, path));
@@ -59,61 +59,61 @@ function readOne(command: string, path: string): ImportedMember {
   }
   const { disk } = place;
   try {
-    return { path, examined: examine(disk), directory: readDirectory(disk, dumpWal(disk, place.wal)) };
+    return { path, inspection: inspectDirectory(disk), directory: readDirectory(disk, dumpWal(disk, place.wal)) };
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof WalError)) throw error;
     throw new UsageError(`detcd ${command}: ${path}: ${error.message}`);
   }
 }
 
-/** One directory goes on alone, whatever cluster it is of; of several each must be of another member, and none may be missing. */
+/** Checks that several directories cover every member of one cluster exactly once. */
 function checkTogether(command: string, found: readonly ImportedMember[]): void {
   const [first] = found;
   if (first === undefined || found.length === 1) return;
   const fail = (what: string): never => {
     throw new UsageError(`detcd ${command}: ${what}`);
   };
-  const whose = new Map<bigint, string>();
+  const pathByMember = new Map<bigint, string>();
   for (const { path, directory } of found) {
     const { node, cluster } = directory;
     if (cluster !== first.directory.cluster) {
-      const clusters = `${first.path} is of cluster ${hexId(first.directory.cluster)}, ${path} of cluster ${hexId(cluster)}`;
+      const clusters = `${first.path} belongs to cluster ${hexId(first.directory.cluster)}, ${path} to cluster ${hexId(cluster)}`;
       fail(`${clusters}: expected members of one cluster.`);
     }
-    const other = whose.get(node);
-    if (other !== undefined) fail(`${other} and ${path} are both of member ${hexId(node)}.`);
-    whose.set(node, path);
+    const other = pathByMember.get(node);
+    if (other !== undefined) fail(`${other} and ${path} both belong to member ${hexId(node)}.`);
+    pathByMember.set(node, path);
   }
-  // Who knows most knows the members.
+  // The member with the highest commit index has the newest membership.
   const newest = found.reduce((a, b) =>
-    b.examined.wal.hardState.commit > a.examined.wal.hardState.commit ? b : a,
+    b.inspection.wal.hardState.commit > a.inspection.wal.hardState.commit ? b : a,
   );
-  const { members } = newest.examined;
+  const { members } = newest.inspection;
   for (const { path, directory } of found) {
     if (!members.includes(directory.node)) {
-      fail(`${path}: member ${hexId(directory.node)} is not in the cluster, by what ${newest.path} says.`);
+      fail(`${path}: member ${hexId(directory.node)} is not in the cluster, according to ${newest.path}.`);
     }
   }
-  const missing = members.filter((member) => !whose.has(member)).map(hexId);
+  const missing = members.filter((member) => !pathByMember.has(member)).map(hexId);
   if (missing.length > 0) {
-    const expected = `expected the directories of all ${members.length} members, or of one that goes on alone`;
+    const expected = `expected the directories of all ${members.length} members, or of exactly one`;
     fail(`${expected}; missing: ${missing.join(', ')}.`);
   }
 }
 
-// --- whether they agree
+// --- Comparing the members' databases
 
 interface StoredRevisions {
-  /** By the database's own keys, in their order. */
+  /** The records by revision key, in order. */
   readonly values: ReadonlyMap<ByteString, Uint8Array>;
-  /** Up to there some revisions may be gone. */
+  /** Revisions up to this one may have been compacted away. */
   readonly compacted: number;
   readonly last: number;
 }
 
 /**
- * The first revision that two members of one cluster hold differently, in a sentence: they may hold more or fewer of them, never others. Null if
- * there is none.
+ * Describes the first revision at which a member's database differs from the first member's. Compares only
+ * the range of revisions that both have. Returns null if they agree.
  */
 export function firstDifference(found: readonly ImportedMember[]): string | null {
   const [first, ...others] = found.flatMap(({ path, directory }) => {
@@ -152,9 +152,12 @@ function storedRevisions(file: Uint8Array): StoredRevisions {
   };
 }
 
-// --- a recorded run on imported directories
+// --- Replaying a run that used imported directories
 
-/** Reads the directories that a trace was recorded on. Throws UsageError if they are not named, or are others. */
+/**
+ * Reads the directories that a trace was recorded on. Throws UsageError if `paths` is missing or does not
+ * match the trace.
+ */
 export function importsFor(
   command: string,
   trace: string,
@@ -197,23 +200,23 @@ const walDirectory = 'member/wal';
 const snapDirectory = 'member/snap';
 const dbPath = 'member/snap/db';
 
-/** A simulated disk holds everything twice in memory. */
+/** The size limit. A simulated disk keeps two copies of everything in memory. */
 const bytesMax = 256 * 1024 * 1024;
 
-/** What was found, and whether a member can start on it. */
-interface Examined {
+/** The contents of a data directory, and whether a member can start from it. */
+interface DirectoryInspection {
   readonly wal: WalDump;
   readonly snaps: readonly DumpedSnap[];
-  /** Raft index up to which the database holds what the log says; null: there is no database that can be read. */
+  /** The database's consistent index, or null if there is no readable database. */
   readonly appliedIndex: number | null;
-  /** Who is in the cluster as of what the log knows to be committed, learners too. */
+  /** The voters and learners as of the WAL's commit index. */
   readonly members: readonly bigint[];
-  /** Why a member could not start on it, in sentences; empty if it can. */
+  /** The reasons why a member cannot start from the directory. Empty if it can. */
   readonly faults: readonly string[];
 }
 
-/** Looks at a data directory as a member does that starts on it, and changes nothing. */
-export function examine(disk: Disk): Examined {
+/** Runs a member's startup checks on a data directory without modifying it. */
+export function inspectDirectory(disk: Disk): DirectoryInspection {
   const wal = dumpWal(disk, walDirectory);
   const snaps = dumpSnaps(disk, snapDirectory, wal);
   const faults: string[] = [];
@@ -226,21 +229,21 @@ export function examine(disk: Disk): Examined {
     faults.push(error.message);
   }
   const appliedIndex = readAppliedIndex(disk, mark.index, faults);
-  // A snapshot that was just received is ahead of the entries.
+  // A newly received snapshot can be ahead of the last entry.
   const last = Math.max(wal.entries.at(-1)?.entry.index ?? 0, mark.index);
   if (appliedIndex !== null && appliedIndex > last) {
-    faults.push(`the database holds the log up to index ${appliedIndex}, and the log ends at ${last}`);
+    faults.push(`the database has applied index ${appliedIndex}, but the log ends at ${last}`);
   }
   const received = disk.sizeBytes(`${snapDirectory}/${formatSnapDbName(mark.index)}`) >= 0;
   if (appliedIndex !== null && appliedIndex < mark.index && !received) {
     faults.push(
-      `the database holds the log up to index ${appliedIndex}, its snapshot is of index ${mark.index}, and no backend came with it`,
+      `the database has applied index ${appliedIndex}, but the snapshot is at index ${mark.index} and its .snap.db file is missing`,
     );
   }
   return { wal, snaps, appliedIndex, members: membersOf(disk, wal, newest?.name), faults };
 }
 
-/** The snapshot's members, then what the committed entries behind it change. */
+/** Returns the snapshot's members, updated by the committed membership changes after it. */
 function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): readonly bigint[] {
   const ids = new NodeIdTable();
   const members = new Set<NodeId>();
@@ -263,11 +266,11 @@ function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): read
   return [...members].map((member) => ids.foreign(member));
 }
 
-/** A log that is there from its first entry on needs no database: it is made again. */
+/** The database is optional if the log starts at index 1, because replaying the log rebuilds it. */
 function readAppliedIndex(disk: Disk, snapshotIndex: number, faults: string[]): number | null {
   const size = disk.sizeBytes(dbPath);
   if (size < 0) {
-    if (snapshotIndex > 0) faults.push(`there is no ${dbPath}, and the log begins behind a snapshot`);
+    if (snapshotIndex > 0) faults.push(`${dbPath} is missing, and the log starts after a snapshot`);
     return null;
   }
   try {
@@ -282,7 +285,7 @@ function readAppliedIndex(disk: Disk, snapshotIndex: number, faults: string[]): 
   }
 }
 
-/** Reads what a member needs of the directory. Throws UsageError if that is too much for a simulated disk. */
+/** Reads the files that a member needs. Throws UsageError if they are too large for a simulated disk. */
 export function readDirectory(disk: Disk, { node, cluster }: WalDump): ImportedDirectory {
   const files: { path: string; bytes: Uint8Array }[] = [];
   let total = 0;
@@ -290,11 +293,11 @@ export function readDirectory(disk: Disk, { node, cluster }: WalDump): ImportedD
     for (const name of disk.list(directory)) {
       const path = `${directory}/${name}`;
       const size = disk.sizeBytes(path);
-      // Directories, and files that a program was preparing.
+      // Skip directories and temporary files.
       if (size < 0 || name.endsWith('.tmp')) continue;
       if (directory === snapDirectory && total + size > bytesMax) throw tooLarge();
       const read = disk.read(path, 0, size);
-      const bytes = directory === walDirectory ? withoutReserve(read) : read;
+      const bytes = directory === walDirectory ? trimPreallocation(read) : read;
       total += bytes.length;
       if (total > bytesMax) throw tooLarge();
       files.push({ path, bytes });
@@ -311,8 +314,11 @@ function tooLarge(): UsageError {
 
 const pageBytes = 4096;
 
-/** A log's file without most of the zeros that etcd reserves; those left look the same to whoever reads the log's end. */
-function withoutReserve(bytes: Uint8Array): Uint8Array {
+/**
+ * Trims most of a WAL segment's preallocated zeros. Keeps at least one zero page, so that the end of the log
+ * reads the same.
+ */
+function trimPreallocation(bytes: Uint8Array): Uint8Array {
   let end = bytes.length;
   while (end > 0 && bytes[end - 1] === 0) end--;
   const kept = (Math.floor(end / pageBytes) + 2) * pageBytes;

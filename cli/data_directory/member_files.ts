@@ -1,6 +1,6 @@
 /**
- * What a member's directory holds, read without changing a byte: the files of its log, their records and the state after them, and its
- * snapshots. Damage is a part of the answer, not an error.
+ * Reads a member's WAL and snapshot files without modifying them. Corruption is reported in the result
+ * instead of thrown.
  */
 import { existsSync, statSync } from 'node:fs';
 import { NodeIdTable } from '../../core/base/ids.ts';
@@ -18,25 +18,28 @@ import {
   type SnapshotMark,
   WalError,
 } from '../../core/storage/wal/record.ts';
-import { lastRow, listSegments } from '../../core/storage/wal/recover.ts';
+import { contiguousSuffix, listSegments } from '../../core/storage/wal/recover.ts';
 import { readLog, Replay } from '../../core/storage/wal/replay.ts';
 import { isTornTail, isZero } from '../../core/storage/wal/tail.ts';
-import { noteOpened } from '../../sim/api/errors.ts';
+import { recordOpenedPath } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { hexId } from './readable.ts';
 
-/** Where in what a person named the parts of a member's directory are. */
-interface MemberPlace {
+/** The locations of a member's WAL and snapshot directories. */
+interface MemberPaths {
   readonly disk: ReadOnlyDisk;
-  /** Paths on the disk; null: there is no such directory. */
+  /** Paths relative to `disk`. `snap` is null if that directory is missing or empty. */
   readonly wal: string;
   readonly snap: string | null;
 }
 
-/** Finds the log under a data directory, its `member` or its `member/wal`. Throws UsageError that says what was looked for. */
-export function findMember(command: string, path: string): MemberPlace {
+/**
+ * Locates the WAL, given a data directory, its `member` or its `member/wal`. Throws UsageError if there is
+ * none.
+ */
+export function findMember(command: string, path: string): MemberPaths {
   mustBeDirectory(command, path);
-  noteOpened(path);
+  recordOpenedPath(path);
   for (const [up, wal, snap] of [
     ['', 'member/wal', 'member/snap'],
     ['', 'wal', 'snap'],
@@ -69,15 +72,15 @@ export interface DumpedSegment {
   readonly name: string;
   readonly sizeBytes: number;
   readonly records: number;
-  /** Up to here there are whole records. */
+  /** The offset after the last complete record. */
   readonly logBytes: number;
-  /** 'skipped': behind damage, or before a hole in the row of files. */
+  /** 'skipped' means that the segment comes after corruption, or before a gap in the segment sequence. */
   readonly status: 'read' | 'skipped';
 }
 
 export interface DumpedEntry {
   readonly entry: Entry;
-  /** A later leader's entry has taken its place. */
+  /** Whether a later leader overwrote this entry. */
   replaced: boolean;
 }
 
@@ -86,7 +89,7 @@ interface WalDamage {
   readonly offsetBytes: number;
   /** What was expected and what was found. */
   readonly text: string;
-  /** 'repairable': a crash leaves this, and opening the log cuts it off or puts it back. */
+  /** 'repairable' means that a crash can cause this damage and opening the WAL repairs it. */
   readonly verdict: 'repairable' | 'fatal';
 }
 
@@ -96,16 +99,16 @@ export interface WalDump {
   readonly segments: readonly DumpedSegment[];
   readonly snapshots: readonly SnapshotMark[];
   readonly hardState: { readonly term: number; readonly vote: bigint; readonly commit: number };
-  /** In the order of their records. */
+  /** In WAL order, including replaced entries. */
   readonly entries: readonly DumpedEntry[];
   readonly damage: WalDamage | null;
 }
 
-/** Reads a log record by record, as far as it can be trusted. Throws WalError if there is none. */
+/** Reads the WAL record by record, up to the first corruption. Throws WalError if there is no WAL. */
 export function dumpWal(disk: Disk, directory: string): WalDump {
   const all = listSegments(disk, directory);
-  const row = lastRow(all);
-  const walk = new Walk(disk, directory);
+  const row = contiguousSuffix(all);
+  const walk = new WalScanner(disk, directory);
   const segments = all.map((segment) => {
     const last = segment === row.at(-1);
     return row.includes(segment) && walk.damage === null
@@ -125,7 +128,7 @@ export function dumpWal(disk: Disk, directory: string): WalDump {
   };
 }
 
-/** What opening the log says of the damage. */
+/** Classifies the damage by trying to open the WAL. */
 function verdictOn(disk: Disk, directory: string, row: readonly SegmentName[]): WalDamage['verdict'] {
   try {
     readLog(disk, directory, row, null, new NodeIdTable());
@@ -136,14 +139,14 @@ function verdictOn(disk: Disk, directory: string, row: readonly SegmentName[]): 
   }
 }
 
-class Walk {
+class WalScanner {
   readonly ids = new NodeIdTable();
   readonly replay = new Replay(null, this.ids);
   readonly entries: DumpedEntry[] = [];
   damage: Omit<WalDamage, 'verdict'> | null = null;
   private readonly disk: Disk;
   private readonly directory: string;
-  /** Positions in `entries` of those that are not replaced: their indexes ascend. */
+  /** The positions in `entries` of the entries that were not replaced, in index order. */
   private readonly live: number[] = [];
   private crc: number | null = null;
 
@@ -180,7 +183,7 @@ class Walk {
         records++;
         end = reader.offset;
       }
-      this.noteEnd(reader, name, last);
+      this.checkEnd(reader, name, last);
       if (this.damage === null) replay.finishSegment(end);
     } catch (error) {
       if (!(error instanceof WalError)) throw error;
@@ -189,15 +192,15 @@ class Walk {
     return { name, sizeBytes, records, logBytes: end, status: 'read' };
   }
 
-  /** The reader stopped: at the log's end, or not. */
-  private noteEnd(reader: SegmentReader, file: string, last: boolean): void {
+  /** Records damage if the reader stopped anywhere but at a clean end of the log. */
+  private checkEnd(reader: SegmentReader, file: string, last: boolean): void {
     const { bytes, offset, damage } = reader;
     if (damage !== null) {
       const torn = last && isTornTail(reader) ? 'torn tail: ' : '';
       const text = `${torn}expected ${damage.expected}, found ${damage.found}`;
       this.damage = { file, offsetBytes: offset, text };
     } else if (!isZero(bytes, offset, bytes.length)) {
-      const text = "expected zeros behind the log's end, found other bytes";
+      const text = 'expected zeros after the end of the log, found other bytes';
       this.damage = { file, offsetBytes: offset, text };
     }
   }
@@ -227,7 +230,7 @@ function ownerOf(metadata: Uint8Array): { readonly node: bigint; readonly cluste
   return { node, cluster };
 }
 
-/** An error's message without its place, which is told apart. */
+/** Returns the error's message without the location, which is reported separately. */
 function textOf({ message }: WalError): string {
   return message.slice(message.indexOf(': expected ') + 2);
 }
@@ -235,15 +238,15 @@ function textOf({ message }: WalError): string {
 export interface DumpedSnap {
   readonly name: string;
   readonly sizeBytes: number;
-  /** 'valid': a member may start from it; 'unused': it is whole, or nothing that must be, and no member would. */
+  /** 'valid' means that a member can start from the file. 'unused' means that a member would ignore it. */
   readonly status: 'valid' | 'unused' | 'damaged';
-  /** Whose it is, or what is wrong. */
+  /** A description of the snapshot, or of the problem. */
   readonly text: string;
 }
 
 const noStep = 0;
 
-/** Every file of the directory but the backend, oldest snapshot first. */
+/** Describes every file in the snapshot directory except the database, oldest snapshot first. */
 export function dumpSnaps(disk: Disk, directory: string, wal: WalDump): readonly DumpedSnap[] {
   const ids = new NodeIdTable();
   const snapshotter = new Snapshotter(disk, directory, new Publisher(disk, noStep), ids);
@@ -253,17 +256,17 @@ export function dumpSnaps(disk: Disk, directory: string, wal: WalDump): readonly
     .map((name) => {
       const sizeBytes = disk.sizeBytes(`${directory}/${name}`);
       if (parseSnapName(name) === null) return { name, sizeBytes, status: 'unused', text: kindOf(name) };
-      return { name, sizeBytes, ...judged(snapshotter, name, wal, ids) };
+      return { name, sizeBytes, ...checkSnapshot(snapshotter, name, wal, ids) };
     });
 }
 
 function kindOf(name: string): string {
-  if (name.endsWith('.snap.db')) return 'the backend that came with a snapshot';
+  if (name.endsWith('.snap.db')) return 'a database received with a snapshot';
   if (name.endsWith('.broken')) return 'set aside as damaged';
   return 'left over';
 }
 
-function judged(
+function checkSnapshot(
   snapshotter: Snapshotter,
   name: string,
   wal: WalDump,
@@ -276,10 +279,10 @@ function judged(
     const members = `voters ${voters}${learners === '' ? '' : `, learners ${learners}`}`;
     const recorded = wal.snapshots.some((mark) => mark.index === index && mark.term === term);
     const valid = recorded && index <= wal.hardState.commit;
-    const standing = valid ? 'valid' : recorded ? 'not committed in the log' : 'not recorded in the log';
+    const validity = valid ? 'valid' : recorded ? 'not committed in the log' : 'not recorded in the log';
     return {
       status: valid ? 'valid' : 'unused',
-      text: `term ${term}, index ${index}, ${standing}, ${members}`,
+      text: `term ${term}, index ${index}, ${validity}, ${members}`,
     };
   } catch (error) {
     if (!(error instanceof SnapError || error instanceof DiskError)) throw error;

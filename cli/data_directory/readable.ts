@@ -1,33 +1,34 @@
-/**
- * Bytes that others wrote, as text: quoted, in hexadecimal, or by the fields of their protobuf message where it is known. Long values are
- * cut.
- */
+/** Formats untrusted bytes as quoted text, hex or protobuf fields. Long values are truncated. */
 import { ProtobufError, type ProtobufReader } from '../../core/base/protobuf.ts';
 
-/** Longer byte strings are cut here. */
-const shownBytesMax = 96;
+/** Longer byte strings are truncated. */
+const printedBytesMax = 96;
 
 const openBrace = 0x7b;
 
-// Control and format characters (also those that turn the direction of text), private use, what is not assigned, separators.
+// Control and format characters (including bidi overrides), private-use and unassigned code points, and line
+// separators.
 const unsafe = /[\p{C}\p{Zl}\p{Zp}]/u;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
-/** In double quotes: UTF-8 text as it is, everything else as \xNN; cut after `bytesMax` bytes with the number of those left out. */
-export function quoted(bytes: Uint8Array, bytesMax = shownBytesMax): string {
-  const cut = bytes.length > bytesMax;
-  // Up to three bytes more, so that a character is not cut in two.
-  const end = cut ? characterStart(bytes, bytesMax) : bytes.length;
+/**
+ * Quotes bytes, keeping printable UTF-8 and escaping the rest as \xNN. After `bytesMax` bytes, truncates and
+ * reports how many were omitted.
+ */
+export function quoted(bytes: Uint8Array, bytesMax = printedBytesMax): string {
+  const isTruncated = bytes.length > bytesMax;
+  // Back up by at most three bytes to avoid splitting a character.
+  const end = isTruncated ? characterStart(bytes, bytesMax) : bytes.length;
   const text = escaped(bytes.subarray(0, end));
-  return cut ? `"${text}"... (${bytes.length - end} more bytes)` : `"${text}"`;
+  return isTruncated ? `"${text}"... (${bytes.length - end} more bytes)` : `"${text}"`;
 }
 
-/** JSON as it is, if it is JSON that is safe to print; else in quotes. */
-export function jsonText(bytes: Uint8Array, bytesMax = shownBytesMax): string {
-  const shown = quoted(bytes, bytesMax);
-  if (bytes.length > bytesMax || bytes[0] !== openBrace) return shown;
+/** Returns a JSON object unquoted if it is short and safe to print. Quotes anything else. */
+export function jsonText(bytes: Uint8Array, bytesMax = printedBytesMax): string {
+  const quotedText = quoted(bytes, bytesMax);
+  if (bytes.length > bytesMax || bytes[0] !== openBrace) return quotedText;
   const text = decoded(bytes);
-  return text === null || unsafe.test(text) ? shown : text;
+  return text === null || unsafe.test(text) ? quotedText : text;
 }
 
 function characterStart(bytes: Uint8Array, end: number): number {
@@ -35,7 +36,7 @@ function characterStart(bytes: Uint8Array, end: number): number {
   return end;
 }
 
-/** Nothing to escape: nearly all there is in a log. */
+/** The fast path: ASCII that needs no escaping. */
 const printable = /^[ !#-[\]-~]*$/;
 
 function escaped(bytes: Uint8Array): string {
@@ -80,7 +81,7 @@ function sequenceLength(first: number): number {
 function decoded(bytes: Uint8Array): string | null {
   try {
     const text = decoder.decode(bytes);
-    // The decoder takes a byte order mark away.
+    // The decoder strips a byte order mark, so treat that as undecodable.
     return text.length === 0 ? null : text;
   } catch {
     return null;
@@ -100,11 +101,11 @@ export function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
-/** How a field's value is put into words. */
-export type Show =
+/** How to format a field's value. */
+export type FieldFormat =
   /** Text or a byte string, quoted. */
   | 'text'
-  /** What must not be shown: only its length is. */
+  /** A secret. Only its length is printed. */
   | 'secret'
   /** An int64. */
   | 'number'
@@ -113,28 +114,31 @@ export type Show =
   | 'flag'
   /** An enum's names, by number. */
   | readonly string[]
-  | MessageWords;
+  | MessageFormat;
 
-/** A message's fields by number: name, value's kind, and what is said if the field is absent (else nothing is). */
-export interface MessageWords {
-  readonly [field: number]: readonly [name: string, show: Show, absent?: string];
+/**
+ * How to format each field, by field number: its name, its format and the value to print if it is absent
+ * (default: omit it).
+ */
+export interface MessageFormat {
+  readonly [field: number]: readonly [name: string, show: FieldFormat, absent?: string];
 }
 
 /**
- * A message in words: `name=value` for each field that is there, in its order; a field that is not known by its number and length.
+ * Formats a message as `name=value` pairs in field order. Prints the number and length of unknown fields.
  * Throws ProtobufError.
  */
-export function fieldWords(reader: ProtobufReader, words: MessageWords): string {
+export function formatFields(reader: ProtobufReader, formats: MessageFormat): string {
   const parts: { readonly field: number; readonly text: string }[] = [];
   while (reader.next()) {
     const { field } = reader;
-    const known = words[field];
+    const known = formats[field];
     parts.push({
       field,
       text: known === undefined ? unknownField(reader) : oneField(reader, known[0], known[1]),
     });
   }
-  for (const [key, [name, , absent]] of Object.entries(words) as [string, MessageWords[number]][]) {
+  for (const [key, [name, , absent]] of Object.entries(formats) as [string, MessageFormat[number]][]) {
     const field = Number(key);
     if (absent !== undefined && !parts.some((part) => part.field === field)) {
       parts.push({ field, text: `${name}=${absent}` });
@@ -147,36 +151,36 @@ export function fieldWords(reader: ProtobufReader, words: MessageWords): string 
     .join(' ');
 }
 
-function oneField(reader: ProtobufReader, name: string, show: Show): string {
-  const value = valueWords(reader, show);
+function oneField(reader: ProtobufReader, name: string, format: FieldFormat): string {
+  const value = formatValue(reader, format);
   if (value === '{}') return '';
-  return show === 'flag' && value === 'true' ? name : `${name}=${value}`;
+  return format === 'flag' && value === 'true' ? name : `${name}=${value}`;
 }
 
-function valueWords(reader: ProtobufReader, show: Show): string {
-  if (show === 'text') return quoted(reader.bytes());
-  if (show === 'secret') return `(${reader.bytes().length} bytes, not shown)`;
-  if (show === 'number') return BigInt.asIntN(64, reader.uint64()).toString();
-  if (show === 'id') return hexId(reader.uint64());
-  if (show === 'flag') return reader.uint64() === 0n ? 'false' : 'true';
-  if (isNames(show)) {
+function formatValue(reader: ProtobufReader, format: FieldFormat): string {
+  if (format === 'text') return quoted(reader.bytes());
+  if (format === 'secret') return `(${reader.bytes().length} bytes, not shown)`;
+  if (format === 'number') return BigInt.asIntN(64, reader.uint64()).toString();
+  if (format === 'id') return hexId(reader.uint64());
+  if (format === 'flag') return reader.uint64() === 0n ? 'false' : 'true';
+  if (isNames(format)) {
     const number = reader.uint64();
-    return show[Number(number)] ?? number.toString();
+    return format[Number(number)] ?? number.toString();
   }
-  return `{${fieldWords(reader.message(), show)}}`;
+  return `{${formatFields(reader.message(), format)}}`;
 }
 
-function isNames(show: readonly string[] | MessageWords): show is readonly string[] {
-  return Array.isArray(show);
+function isNames(format: readonly string[] | MessageFormat): format is readonly string[] {
+  return Array.isArray(format);
 }
 
-/** Says that a field is there, without knowing what it is. */
+/** Consumes an unknown field and describes it by number and length. */
 export function unknownField(reader: ProtobufReader): string {
   const { field } = reader;
   try {
     return `field ${field} (${reader.bytes().length} bytes)`;
   } catch (error) {
-    // Not a field with a length.
+    // The field is not length-delimited.
     if (!(error instanceof ProtobufError)) throw error;
     reader.skip();
     return `field ${field}`;

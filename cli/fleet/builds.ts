@@ -1,7 +1,10 @@
 /**
- * A build is an npm tarball: detcd itself, or a person's package with their scenarios. It is packed once, by who submits it, and known by its
- * SHA-256 from then on. A worker checks that before it unpacks anything, into a folder that is its own, and runs it only through its command line
- * (`swarm`, `shrink`): so builds of any age work side by side, and none can take its worker down.
+ * A build is an npm tarball of detcd itself or of a user's package with scenarios. The submitter packs it
+ * once, and its SHA-256 identifies it from then on.
+ *
+ * A worker verifies the hash, unpacks the build into a private directory and runs it only through its CLI
+ * (`swarm`, `shrink`). Builds of different versions can therefore coexist, and a crashing build cannot take
+ * down the worker.
  */
 import { execFile, type ExecFileOptions } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -22,14 +25,14 @@ import { readResults, resultsFiles } from '../../sim/api/swarm_results.ts';
 
 export interface Build {
   readonly name: string;
-  /** Builds of one package are its history, in the order in which they were submitted. */
+  /** The package name. The builds of one package, in submission order, form the history for bisection. */
   readonly package: string;
   readonly sha256: string;
   readonly tarball: Uint8Array;
 }
 
-/** It is not what was submitted. */
-export class ForgedBuild extends UsageError {}
+/** The tarball does not match the SHA-256 recorded at submission. */
+export class BuildHashMismatchError extends UsageError {}
 
 export const ownFolder = fileURLToPath(packageRoot);
 
@@ -42,7 +45,7 @@ interface Manifest {
 const manifestIn = async (folder: string): Promise<Manifest> =>
   JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
 
-/** Returns what it printed. Builds are not told where the database is. */
+/** Runs a command and returns its stdout. Removes the database and webhook variables from its environment. */
 function run(
   command: string,
   args: readonly string[],
@@ -56,19 +59,19 @@ function run(
       command,
       args,
       { ...options, env, encoding: 'utf8', maxBuffer: Infinity, killSignal: 'SIGKILL' },
-      (error, out, said) => {
+      (error, out, stderr) => {
         if (error === null || (goodCodes.includes(error.code) && out !== '')) return done(out);
-        const words =
-          said.trim().split('\n').slice(0, 6).join('\n') ||
+        const message =
+          stderr.trim().split('\n').slice(0, 6).join('\n') ||
           `${basename(command)}: ${error.signal ?? failureReason(error)}`;
-        fail(Object.assign(new UsageError(words), { cause: error.code }));
+        fail(Object.assign(new UsageError(message), { cause: error.code }));
       },
     ),
   );
 }
 
-/** A folder for builds, gone when this is closed. */
-export class Workshop {
+/** Packs and unpacks builds in a temporary directory, which `close` deletes. */
+export class BuildWorkspace {
   private folder: string | null = null;
 
   private newFolder(): Promise<string> {
@@ -81,8 +84,8 @@ export class Workshop {
   }
 
   /**
-   * `ref`: a tarball, a folder, a commit of the repository here, or `NAME@VERSION` of a registry.
-   * Secrets and run output are removed, except for the files in `include`.
+   * Packs `ref`: a tarball, a directory, a commit of the current repository or a registry's `NAME@VERSION`.
+   * Removes secrets and run output, except for the files in `include`.
    */
   async pack(ref: string, include: readonly string[] = []): Promise<Omit<Build, 'package'> & Upload> {
     const commitOf = (name: string, cwd: string) =>
@@ -124,11 +127,11 @@ export class Workshop {
     return cwd;
   }
 
-  /** Throws ForgedBuild. */
-  async unpack({ name, sha256, tarball }: Omit<Build, 'package'>, signal?: AbortSignal): Promise<Unpacked> {
+  /** Throws BuildHashMismatchError if the tarball was modified. */
+  async unpack({ name, sha256, tarball }: Omit<Build, 'package'>, signal?: AbortSignal): Promise<UnpackedBuild> {
     const found = hash('sha256', tarball);
     if (found !== sha256)
-      throw new ForgedBuild(
+      throw new BuildHashMismatchError(
         `the build ${name} was submitted with SHA-256 ${sha256} and now has ${found}: it is not run.`,
       );
     const cwd = await this.newFolder();
@@ -139,8 +142,8 @@ export class Workshop {
         Promise.reject(new UsageError(`${name}: can't unpack it as an npm package: ${failureReason(error)}`)),
       );
     await rm(`${cwd}.tgz`);
-    await supply(cwd, manifest);
-    return new Unpacked(cwd, manifest, signal);
+    await installDependencies(cwd, manifest);
+    return new UnpackedBuild(cwd, manifest, signal);
   }
 
   async close(): Promise<void> {
@@ -148,8 +151,11 @@ export class Workshop {
   }
 }
 
-/** Its dependencies: the worker's own where it asks for the same, else from the registry, without their scripts. */
-async function supply(cwd: string, manifest: Manifest): Promise<void> {
+/**
+ * Installs the build's dependencies. Links the worker's own copies if all versions match, or else runs `npm
+ * install` without scripts.
+ */
+async function installDependencies(cwd: string, manifest: Manifest): Promise<void> {
   const { detcd: _, ...dependencies } = manifest.dependencies ?? {};
   const own = (await manifestIn(ownFolder)).dependencies ?? {};
   const missing = Object.keys(dependencies).filter((name) => !existsSync(join(cwd, 'node_modules', name)));
@@ -173,7 +179,7 @@ async function supply(cwd: string, manifest: Manifest): Promise<void> {
   await link('detcd', ownFolder);
 }
 
-export class Unpacked {
+export class UnpackedBuild {
   readonly manifest: Manifest;
   private readonly folder: string;
   private readonly signal: AbortSignal | undefined;
@@ -207,7 +213,10 @@ export class Unpacked {
     }
   }
 
-  /** What a swarm of this build takes for all its scenarios. It makes one run, so that a mistake is told to who submits it. */
+  /**
+   * Returns the scenarios that this build's `swarm` selects for `args`. Runs one seed, so that the submitter
+   * sees usage errors.
+   */
   scenariosFor(args: readonly string[]): Promise<readonly string[]> {
     return this.detcd(
       ['swarm', ...args, '--seeds=1'],

@@ -1,9 +1,11 @@
 /**
- * Where a fleet keeps all that it knows: a Postgres, or the same in a folder (PGlite). Each fleet has two schemas of its own, `detcd_NAME` for the
- * tables below and `detcd_NAME_queue` for pg-boss. Whatever the database refuses becomes a sentence, and no sentence has a password.
+ * Stores a fleet's state in a Postgres server or in a local directory (PGlite). Each fleet has two schemas:
+ * `detcd_NAME` for the tables below and `detcd_NAME_queue` for pg-boss. Database errors become usage errors
+ * that never contain the password.
  *
- *     build  ──<  campaign  ──<  strand: one scenario's seeds  ──<  result: one seed
- *                     └──────<  failure: one cause                  batch: who did how much, and what it reached
+ *     builds --< campaigns --< strands (one scenario's seed range) --< results (one per seed)
+ *                                 \--< failures (one per signature)
+ *     batches (throughput and coverage of each finished batch)
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,10 +14,10 @@ import { DataLock } from '../../core/serve/host/data_lock.ts';
 import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
-/** `fleet.` in a statement stands for the fleet's schema. */
+/** Runs a statement. The prefix `fleet.` is replaced with the fleet's schema. */
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
-/** Of the tables and of the jobs. */
+/** The version of the table and job formats. */
 const format = 1;
 const postgresMin = 13;
 export const queueName = 'jobs';
@@ -42,22 +44,23 @@ const tables = `
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
   create table fleet.format as select ${format} as format;`;
 
-/** It may pass: a worker waits, and tries again. */
+/** A possibly transient database error. Workers retry after it. */
 export class DatabaseError extends UsageError {}
 
 type Query = (text: string, values: unknown[]) => Promise<{ readonly rows?: unknown[] }>;
 
 interface Driver {
-  /** For people. */
+  /** The database's location for messages, without credentials. */
   readonly place: string;
-  /** A connection for this work alone; if the work fails, no transaction is left open. */
-  lend<Result>(work: (query: Query) => Promise<Result>): Promise<Result>;
+  /** Runs `work` on an exclusive connection. If it fails, any open transaction is rolled back. */
+  withConnection<Result>(work: (query: Query) => Promise<Result>): Promise<Result>;
   close(): Promise<void>;
 }
 
 async function serverAt(address: string, connections: number): Promise<Driver> {
   const url = URL.parse(address);
-  // A password with a slash or a hash in it would be read as something else, and shown.
+  // An unescaped `/` or `#` in the password would be parsed as part of the path or fragment, and could be
+  // printed.
   if (
     url === null ||
     !/^postgres(?:ql)?:$/.test(url.protocol) ||
@@ -75,11 +78,11 @@ async function serverAt(address: string, connections: number): Promise<Driver> {
     max: connections,
     ...timeouts,
   });
-  // Whoever uses a broken connection next hears of it.
+  // The next query on a broken connection reports the error.
   pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
   return {
     place: url.host + url.pathname,
-    async lend(work) {
+    async withConnection(work) {
       const client = await pool.connect();
       const done = work((text, values) => client.query(text, values));
       done.then(
@@ -96,7 +99,7 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
   const data = join(folder, 'postgres');
   if (!creates && !existsSync(data))
     throw new UsageError(
-      `there is no fleet in ${folder}: \`detcd fleet submit\` makes one, --db names another.`,
+      `there is no fleet in ${folder}: create one with \`detcd fleet submit\`, or choose another with --db.`,
     );
   const { PGlite } = await import('@electric-sql/pglite');
   let lock: DataLock;
@@ -104,10 +107,10 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
     lock = DataLock.take(folder);
   } catch (error) {
     throw new UsageError(
-      `${failureReason(error)}. A folder serves one command at a time: look on with \`work --listen\`, or use a Postgres.`,
+      `${failureReason(error)}. Only one command at a time can use a folder: watch progress with \`work --listen\`, or use a Postgres server.`,
     );
   }
-  // It may lie in a person's package: neither git nor a build is to take it along.
+  // The directory may be inside the user's package, so keep it out of git and out of builds.
   if (readdirSync(folder).length === 1) writeFileSync(join(folder, '.gitignore'), '*\n');
   const db = new PGlite(data);
   const query: Query = async (text, values) =>
@@ -115,7 +118,7 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
   let free: Promise<unknown> = Promise.resolve();
   return {
     place: folder,
-    lend(work) {
+    withConnection(work) {
       const done = free.then(() => work(query));
       free = done.catch(() => db.exec('rollback').catch(() => undefined));
       return done;
@@ -128,26 +131,26 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
   };
 }
 
-/** By the beginning of Postgres' code, or Node's. */
+/** Hints by prefix of the Postgres SQLSTATE or Node error code. */
 const remedies: readonly (readonly [code: RegExp, words: string])[] = [
   [/^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH)/, 'Is a Postgres running there?'],
-  [/^3D/, 'Make it first, with createdb.'],
+  [/^3D/, 'Create it first, with createdb.'],
   [/^28/, 'Check the user and the password.'],
   [
     /^42501/,
-    'The user needs CREATE on the database to make a fleet, and rights on its two schemas to use it (docs/how-to/fleet.md).',
+    'The user needs CREATE on the database to create a fleet, and privileges on its two schemas to use it (docs/how-to/fleet.md).',
   ],
   [
     /^53100/,
-    'Its disk is full. Nothing was half written, and workers keep their results until there is room.',
+    'Its disk is full. Nothing was partly written, and workers keep their results until there is space.',
   ],
 ];
 
-export interface Opening {
+export interface DatabaseOptions {
   /** A URL or a folder. */
   readonly address: string;
   readonly name: string;
-  /** Whether the fleet is made if it is not there. */
+  /** Whether to create the fleet if it does not exist. */
   readonly creates: boolean;
   readonly connections?: number;
 }
@@ -169,9 +172,9 @@ export class Database {
   }
 
   /** Throws UsageError. */
-  static async open({ address, name, creates, connections = 4 }: Opening): Promise<Database> {
+  static async open({ address, name, creates, connections = 4 }: DatabaseOptions): Promise<Database> {
     if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
-      throw new UsageError(`--fleet: expected small letters and digits.`);
+      throw new UsageError('--fleet: expected lowercase letters and digits.');
     const { default: Boss } = await import('pg-boss');
     const driver = /:\/|:.*@|password=/.test(address)
       ? await serverAt(address, connections)
@@ -186,7 +189,10 @@ export class Database {
     }
   }
 
-  /** All of a new fleet in one transaction, also its queue: many workers may begin at once, and any may die. */
+  /**
+   * Creates a missing fleet, including its queue, in one transaction. Many workers may start at once, and any
+   * of them may crash.
+   */
   private async prepare(sql: Sql, Boss: typeof PgBoss | null): Promise<void> {
     const {
       name,
@@ -203,12 +209,12 @@ export class Database {
       from pg_namespace n where nspname ~ '^detcd_[a-z0-9]+$'`);
     const own = schemas.find((each) => each.name === name);
     if (own?.marked === false)
-      throw new UsageError(`${place}: the schema detcd_${name} is somebody else's: choose another --fleet.`);
+      throw new UsageError(`${place}: the schema detcd_${name} exists but is not a fleet: choose another --fleet.`);
     if (own === undefined) {
       const others = schemas.map((each) => each.name).join(', ') || 'none';
       if (Boss === null)
         throw new UsageError(
-          `${place} has no fleet "${name}" (it has: ${others}): \`detcd fleet submit\` makes one.`,
+          `${place} has no fleet "${name}" (it has: ${others}): \`detcd fleet submit\` creates one.`,
         );
       await sql(
         `create schema detcd_${name}; ${tables} ${Boss.getConstructionPlans(`detcd_${name}_queue`).replace(/^\s*BEGIN;|COMMIT;\s*$/g, '')}`,
@@ -224,7 +230,9 @@ export class Database {
 
   readonly sql: Sql = (text, ...values) => this.connected((sql) => sql(text, ...values));
 
-  /** A worker that is cut off within one holds no lock for long. */
+  /**
+   * Runs `work` in a transaction. The idle timeout releases the locks of a worker that loses its connection.
+   */
   transaction<Result>(
     work: (sql: Sql) => Promise<Result>,
     mode: 'read write' | 'read only' = 'read write',
@@ -240,14 +248,14 @@ export class Database {
   private async connected<Result>(work: (sql: Sql) => Promise<Result>): Promise<Result> {
     const placed = (text: string): string => text.replace(/\bfleet(?=\.|_queue\.)/g, `detcd_${this.name}`);
     try {
-      return await this.driver.lend((query) =>
+      return await this.driver.withConnection((query) =>
         work(async (text, ...values) => ((await query(placed(text), values)).rows ?? []) as never),
       );
     } catch (error) {
       if (error instanceof UsageError) throw error;
       const { code = '', message } = error as NodeJS.ErrnoException;
       const [, remedy = ''] = remedies.find(([pattern]) => pattern.test(code)) ?? [];
-      // Rights and mistakes in a statement do not pass by waiting.
+      // Class 42 errors (permissions, invalid SQL) are permanent, so they must not be retried.
       throw new (code.startsWith('42') ? UsageError : DatabaseError)(
         `the database at ${this.driver.place}: ${message || code}. ${remedy}`.trim(),
       );
@@ -259,7 +267,7 @@ export class Database {
   }
 }
 
-/** Makes a call of pg-boss a part of this transaction. */
+/** Returns the options that make a pg-boss call run in this transaction. */
 export function within(sql: Sql): { readonly db: PgBoss.Db } {
   return {
     db: { executeSql: async (text, values?: unknown[]) => ({ rows: await sql(text, ...(values ?? [])) }) },

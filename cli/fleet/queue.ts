@@ -1,17 +1,21 @@
 /**
- * What a fleet does next, and why each seed counts once.
+ * Schedules a fleet's jobs so that each seed is counted exactly once. A strand is one scenario's range of
+ * seeds within a campaign.
  *
- *     plan      a strand's next seeds become a job        in one transaction: no seed is in two jobs, or in none
- *     take      pg-boss lends a job; its worker renews the loan, and one that is not renewed goes to somebody else
- *     finish    the job goes and its results come         in one transaction: of two who ran it, the second finds no job and writes nothing
+ * - Plan: one transaction turns a strand's next seeds into a job, so every seed is in exactly one job.
+ * - Take: pg-boss leases a job to a worker. If the worker stops renewing the lease, another worker gets the
+ *   job.
+ * - Finish: one transaction deletes the job and writes its results. If two workers ran the job, the second
+ *   finds it gone and writes nothing.
  *
- * Jobs are planned only when none waits. So the queue stays short, each batch is sized by what its scenario has cost so far, and a new build
- * is next. Whichever worker finds the queue empty plans for all: a fleet has no leader.
+ * Jobs are planned only when the queue is empty. This keeps the queue short, lets batch sizes follow measured
+ * cost and lets a new build run next. Any worker that finds the queue empty does the planning, so a fleet has
+ * no leader.
  */
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import type { Build } from './builds.ts';
 import { type Database, queueName, type Sql, within } from './database.ts';
-import { violationText } from '../../sim/api/format.ts';
+import { formatViolation } from '../../sim/api/format.ts';
 
 export interface Batch {
   readonly kind: 'seeds';
@@ -21,8 +25,16 @@ export interface Batch {
   readonly count: number;
 }
 
-/** Of a failure: shrink and bisect it; tell the team; see whether a new build has it, too. */
-export interface Errand {
+/**
+ * A task for one failure:
+ *
+ * - 'examine' shrinks it and bisects the builds.
+ * - 'tell' sends the webhook notification.
+ * - 'recheck' tests whether a newer build still has it.
+ *
+ * These values are stored in the database.
+ */
+export interface FailureTask {
   readonly kind: 'examine' | 'tell' | 'recheck';
   readonly failure: number;
   readonly build?: number;
@@ -30,24 +42,24 @@ export interface Errand {
 
 export interface Job {
   readonly id: string;
-  readonly data: Batch | Errand;
+  readonly data: Batch | FailureTask;
   readonly retryCount: number;
 }
 
-/** Within a rank, newer campaigns first. */
-const ranks = { mutants: 0, forever: 1, moreSeeds: 2, newBuild: 3, errand: 4 };
-export const loanSeconds = Number(process.env['DETCD_LOAN_SECONDS']) || 60;
+/** Job priorities, lowest first. Within a rank, newer campaigns go first. */
+const ranks = { mutants: 0, forever: 1, moreSeeds: 2, newBuild: 3, task: 4 };
+export const jobLeaseSeconds = Number(process.env['DETCD_LEASE_SECONDS']) || 60;
 const batchSeedsMax = 10_000;
 const plannedMax = 200;
-/** How much more a scenario gets that has failed within a day. */
-const findersShare = 4;
+/** A scenario that failed in the last day gets this many times as many batches. */
+const failingScenarioWeight = 4;
 
 async function enqueue(
   db: Database,
   sql: Sql,
-  jobs: readonly (readonly [rank: number, data: Batch | Errand])[],
+  jobs: readonly (readonly [rank: number, data: Batch | FailureTask])[],
 ): Promise<void> {
-  const always = { name: queueName, expireInSeconds: loanSeconds, retryLimit: 2 ** 30 };
+  const always = { name: queueName, expireInSeconds: jobLeaseSeconds, retryLimit: 2 ** 30 };
   const all = jobs.map(([rank, data]) => ({
     ...always,
     data,
@@ -56,39 +68,45 @@ async function enqueue(
   if (all.length > 0) await db.boss.insert(all, within(sql));
 }
 
-export function sendOn(db: Database, sql: Sql, ...errands: Errand[]): Promise<void> {
+export function enqueueTasks(db: Database, sql: Sql, ...tasks: FailureTask[]): Promise<void> {
   return enqueue(
     db,
     sql,
-    errands.map((errand) => [ranks.errand, errand]),
+    tasks.map((task) => [ranks.task, task]),
   );
 }
 
 export interface Campaign {
   readonly build: Build;
-  /** Names, or paths within the build. */
+  /** Scenario names, or file paths within the build. */
   readonly scenarios: readonly string[];
-  /** For `detcd swarm`: sizes, planted bugs. */
+  /** Flags for `detcd swarm`, such as sizes and injected bugs. */
   readonly flags: readonly string[];
-  /** Of all scenarios together, as in a swarm; null: for ever. */
+  /** The total across all scenarios, as in `detcd swarm`. Null means unlimited. */
   readonly seeds: number | null;
-  /** Null: 1, and for ever the first that nobody has tried. */
+  /** The first seed. Null means 1 or, for an unlimited campaign, the first untried seed. */
   readonly from: number | null;
   readonly batchMs: number;
-  /** Names of mistakes that the build can switch on: then each is one seed, and gets a swarm of `seeds`. */
+  /**
+   * The mutants that the build can enable. If set, each mutant is one work item and is tested with `seeds`
+   * runs.
+   */
   readonly mutants: readonly string[] | null;
 }
 
-/** Returns the campaign's number. One for ever takes the place of those for ever that share a scenario and their flags with it. */
+/**
+ * Creates a campaign and returns its id. An unlimited campaign stops the earlier unlimited campaigns that
+ * share its flags and at least one scenario.
+ */
 export function submit(
   db: Database,
   { build, scenarios, flags, seeds, from, batchMs, mutants }: Campaign,
 ): Promise<number> {
-  const asked = [JSON.stringify(scenarios), JSON.stringify(flags)];
+  const selection = [JSON.stringify(scenarios), JSON.stringify(flags)];
   return db.transaction(async (sql) => {
     await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
     const [{ id: stored } = { id: 0 }] = await sql<{ id: number }>(
-      // What comes back after another, as by a revert, has a new place in the history.
+      // Reuse a build only if it is the newest. A reverted build gets a new position in the history.
       `with same as (update fleet.builds set tarball = $4 where sha256 = $1 and id = (select max(id) from fleet.builds where package = $2) returning id),
        new as (insert into fleet.builds (sha256, package, name, tarball) select $1, $2, $3, $4 where not exists (select from same) returning id)
        select id from same union select id from new`,
@@ -102,7 +120,7 @@ export function submit(
        where seeds is null and not stopped and package = $1 and scenarios ?| array(select jsonb_array_elements_text($2::text::jsonb))
          and flags = $3::text::jsonb`,
       build.package,
-      ...asked,
+      ...selection,
     );
     if (seeds === null) for (const each of older) await stop(sql, each.id);
     const [{ id } = { id: 0 }] = await sql<{ id: number }>(
@@ -111,7 +129,7 @@ export function submit(
       seeds,
       batchMs,
       mutants && JSON.stringify(mutants),
-      ...asked,
+      ...selection,
     );
     const shares = scenarios.map((scenario, at) => ({
       scenario,
@@ -119,8 +137,8 @@ export function submit(
     }));
     await sql(
       `insert into fleet.strands (campaign, scenario, first_seed, next_seed, end_seed)
-       select $1, scenario, first, first, first + count from jsonb_to_recordset($2::text::jsonb) as asked (scenario text, count bigint),
-       lateral (select coalesce($3::bigint, (select max(next_seed) from fleet.strands where scenario = asked.scenario and count is null), 1) as first) f`,
+       select $1, scenario, first, first, first + count from jsonb_to_recordset($2::text::jsonb) as requested (scenario text, count bigint),
+       lateral (select coalesce($3::bigint, (select max(next_seed) from fleet.strands where scenario = requested.scenario and count is null), 1) as first) f`,
       id,
       JSON.stringify(mutants === null ? shares : [{ scenario: 'mutants', count: mutants.length }]),
       mutants === null ? from : 0,
@@ -130,17 +148,20 @@ export function submit(
       build.package,
       stored,
     );
-    await sendOn(
+    await enqueueTasks(
       db,
       sql,
-      ...open.map(({ id: failure }): Errand => ({ kind: 'recheck', failure, build: stored })),
+      ...open.map(({ id: failure }): FailureTask => ({ kind: 'recheck', failure, build: stored })),
     );
     if (mutants === null) await planSome(db, sql, scenarios.length);
     return id;
   });
 }
 
-/** Batches that run still count; the seeds of those that wait are untried again. False: there is no such campaign. */
+/**
+ * Stops a campaign. Running batches still count, and the seeds of queued batches become untried again.
+ * Returns false if there is no such campaign.
+ */
 export async function stop(sql: Sql, campaign: number): Promise<boolean> {
   await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
   await sql(
@@ -161,9 +182,12 @@ interface OpenStrand {
   readonly first_seed: number;
   next_seed: number;
   readonly end_seed: number | null;
-  /** Grows with each batch, and more slowly for finders: the lowest is next (stride scheduling). */
+  /**
+   * The pass value for stride scheduling: the lowest goes next. It grows more slowly for recently failing
+   * scenarios.
+   */
   turn: number;
-  /** Seeds that fill a batch; null until one is measured. */
+  /** The number of seeds that fit in one batch. Null until a batch has been timed. */
   readonly fitting: number | null;
   readonly is_mutants: boolean;
   readonly is_finder: boolean;
@@ -174,7 +198,10 @@ function rankOf({ is_mutants, first_seed, next_seed, end_seed }: OpenStrand): nu
   return next_seed === first_seed ? ranks.newBuild : end_seed === null ? ranks.forever : ranks.moreSeeds;
 }
 
-/** What has an end goes before what has none, the newest first; campaigns for ever share what is left. */
+/**
+ * Orders strands by rank. Finite campaigns go first, newest first. Unlimited campaigns share the remaining
+ * capacity.
+ */
 function byUrgency(a: OpenStrand, b: OpenStrand): number {
   const age = ({ end_seed, campaign }: OpenStrand): number => (end_seed === null ? 0 : campaign);
   return rankOf(b) - rankOf(a) || age(b) - age(a) || a.turn - b.turn || a.id - b.id;
@@ -185,7 +212,7 @@ async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
     select s.*, batch_ms * done / nullif(wall_ms, 0) as fitting, mutants is not null as is_mutants, scenario in (
       select scenario from fleet.failures join fleet.strands found on found.id = strand where last_seen > now() - interval '1 day') as is_finder
     from fleet.strands s join fleet.campaigns c on c.id = campaign where end_seed is null or next_seed < end_seed`);
-  // Who comes new has no claim to all the turns that the others have had.
+  // A new strand starts near the current pass value, so that it does not monopolize the queue.
   const latest = strands.reduce(
     (most, { turn, end_seed }) => (end_seed === null ? Math.max(most, turn) : most),
     0,
@@ -200,7 +227,7 @@ async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
       : Math.min(Math.max(1, fitting ?? 4), batchSeedsMax, (end_seed ?? Infinity) - from);
     jobs.push([rankOf(strand), { kind: 'seeds', campaign, strand: id, from, count }]);
     strand.next_seed += count;
-    strand.turn = Math.max(strand.turn, latest - 1) + (strand.is_finder ? 1 / findersShare : 1);
+    strand.turn = Math.max(strand.turn, latest - 1) + (strand.is_finder ? 1 / failingScenarioWeight : 1);
     moved.add(strand);
   }
   await enqueue(db, sql, jobs);
@@ -218,7 +245,10 @@ export async function countJobs(sql: Sql): Promise<{ readonly waiting: number; r
   return counts;
 }
 
-/** `done`: nothing is left, and nobody works. Null: ask again soon. */
+/**
+ * Leases the next job. Returns 'done' if no work is queued or running, or null if the caller should retry
+ * soon.
+ */
 export async function take(db: Database): Promise<Job | 'done' | null> {
   const fetch = async () =>
     (await db.boss.fetch<Job['data']>(queueName, { includeMetadata: true }))[0] ?? null;
@@ -236,7 +266,9 @@ export async function take(db: Database): Promise<Job | 'done' | null> {
   return isDone ? 'done' : fetch();
 }
 
-/** pg-boss 10 counts a loan from its start, and has no call to move that. */
+/**
+ * Renews job leases. pg-boss 10 has no API for this, so reset the start time from which it computes expiry.
+ */
 export async function renew(db: Database, jobs: readonly string[]): Promise<void> {
   await db.sql(
     `update fleet_queue.job set started_on = now() where name = $1 and id = any ($2::uuid[]) and state = 'active'`,
@@ -245,7 +277,7 @@ export async function renew(db: Database, jobs: readonly string[]): Promise<void
   );
 }
 
-/** Ends the job and writes what it found, both or neither. False: somebody else has. */
+/** Atomically deletes the job and writes its results. Returns false if another worker already finished it. */
 export function finish(db: Database, { id }: Job, write: (sql: Sql) => Promise<unknown>): Promise<boolean> {
   return db.transaction(async (sql) => {
     const { affected } = (await db.boss.deleteJob(queueName, id, within(sql))) as unknown as {
@@ -256,7 +288,7 @@ export function finish(db: Database, { id }: Job, write: (sql: Sql) => Promise<u
   });
 }
 
-/** What a batch's seeds are run with. */
+/** The settings for running one scenario's seeds in a campaign. */
 export interface Strand extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' | 'mutants'> {
   readonly id: number;
   readonly scenario: string;
@@ -279,7 +311,7 @@ export type Result = Pick<
   'seed' | 'passed' | 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'failures'
 >;
 
-/** Postgres takes neither in a text. */
+/** Replaces NUL characters and lone surrogates, which Postgres rejects in text. */
 export const storable = (text: string): string => text.replace(/[\0\p{Surrogate}]/gu, '\ufffd');
 
 export async function record(
@@ -300,7 +332,7 @@ export async function record(
     for (const { signature } of result.failures.slice(0, 1))
       causes.set(signature, [...(causes.get(signature) ?? []), result]);
   }
-  // In one order everywhere, or two workers could wait for each other.
+  // Take the locks in sorted order to avoid deadlocks between workers.
   for (const [, failed] of [...causes].sort(([a], [b]) => (a < b ? -1 : 1)))
     await recordFailure(db, sql, strand, failed);
   await sql(
@@ -318,7 +350,10 @@ export async function record(
   );
 }
 
-/** A cause is news once. In a build from before its mend it is none; after its mend it is news again. */
+/**
+ * Records a failure once per signature. An occurrence in a build older than the fix counts toward the closed
+ * failure. An occurrence in the fixed build or later opens a new failure.
+ */
 async function recordFailure(
   db: Database,
   sql: Sql,
@@ -340,9 +375,9 @@ async function recordFailure(
   const made = await sql<{ id: number }>(
     'insert into fleet.failures (package, signature, last_build, seeds, sentence, strand, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
     ...cause,
-    storable(violationText(failure)),
+    storable(formatViolation(failure)),
     strand.id,
     Number(seed),
   );
-  await sendOn(db, sql, ...made.map(({ id }): Errand => ({ kind: 'examine', failure: id })));
+  await enqueueTasks(db, sql, ...made.map(({ id }): FailureTask => ({ kind: 'examine', failure: id })));
 }

@@ -1,12 +1,12 @@
 /**
- * What a fleet has done: as text, as a folder for any static host, or over HTTP. The last two are the same files: the page, `fleet.json`, and a trace
- * for each failure. The database is asked only in transactions that are read only.
+ * Reports a fleet's results as text, as a static site or over HTTP. The site and the server offer the same
+ * files: the viewer, `fleet.json` and one trace per failure. All queries run in read-only transactions.
  */
 import { once } from 'node:events';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
-import { shellWord } from '../../core/serve/host/printing.ts';
+import { shellQuote } from '../../core/serve/host/printing.ts';
 import type { CampaignRow, FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import type { Database, Sql } from './database.ts';
@@ -14,23 +14,23 @@ import { countJobs } from './queue.ts';
 import { grouped, plural } from '../../sim/api/format.ts';
 import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { headersOf, pageFile, pageFolder } from '../shared/viewer_files.ts';
+import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 
-const shown = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
+const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 
 export async function failuresOf(sql: Sql, only: number | null = null): Promise<FleetFailure[]> {
   const nameOf = (column: string): string => `(select name from fleet.builds where id = ${column})`;
-  const rows = await sql<Omit<FleetFailure, 'again'> & { scenario: string; seed: number; flags: string[] }>(
-    `select f.id, sentence, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
+  const rows = await sql<Omit<FleetFailure, 'reproduce'> & { scenario: string; seed: number; flags: string[] }>(
+    `select f.id, sentence as message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
      from fleet.failures f join fleet.strands s on s.id = strand join fleet.campaigns c on c.id = campaign
-     where f.id = coalesce($1, f.id) order by closed_by is not null, f.id desc limit ${shown.failures}`,
+     where f.id = coalesce($1, f.id) order by closed_by is not null, f.id desc limit ${limits.failures}`,
     only,
   );
   return rows.map(({ scenario, seed, flags, ...row }) => ({
     ...row,
-    again: ['npx', 'detcd', 'run', scenario, '--seed', String(seed), ...flags]
-      .map((word) => (/^--\w+$/.test(word) ? word : shellWord(word)))
+    reproduce: ['npx', 'detcd', 'run', scenario, '--seed', String(seed), ...flags]
+      .map((word) => (/^--\w+$/.test(word) ? word : shellQuote(word)))
       .join(' '),
   }));
 }
@@ -39,7 +39,7 @@ export function reportOf(db: Database): Promise<FleetReport> {
   return db.transaction(async (sql) => {
     const totals = async (column: string) => {
       const rows = await sql<{ key: string; sum: number }>(`
-        select key, sum(value::int) from (select ${column} from fleet.batches order by ended desc limit ${shown.batches}) b, jsonb_each_text(${column})
+        select key, sum(value::int) from (select ${column} from fleet.batches order by ended desc limit ${limits.batches}) b, jsonb_each_text(${column})
         group by key order by key`);
       return Object.fromEntries(rows.map(({ key, sum }) => [key, sum]));
     };
@@ -52,11 +52,11 @@ export function reportOf(db: Database): Promise<FleetReport> {
         select machine as name, (sum(seeds) * 3600 / extract(epoch from max(ended) - min(ended - wall_ms * interval '1 ms')))::bigint as "seedsPerHour"
         from fleet.batches where ended > now() - interval '1 hour' group by machine order by machine`),
       campaigns: await sql<CampaignRow>(`
-        select c.id, name as build, trouble, mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
+        select c.id, name as build, trouble as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
           case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state
         from fleet.campaigns c join fleet.builds b on b.id = build,
           lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.strands where campaign = c.id) s
-        order by seeds is null and not stopped desc, c.id desc limit ${shown.campaigns}`),
+        order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`),
       failures: await failuresOf(sql),
       goals: await totals('goals'),
       failpoints: await totals('failpoints'),
@@ -66,27 +66,27 @@ export function reportOf(db: Database): Promise<FleetReport> {
 
 export function failureLines({
   id,
-  sentence,
+  message,
   seeds,
   build,
   firstBad,
   closedBy,
   shrunk,
-  again,
+  reproduce,
 }: FleetFailure): string[] {
-  const head = `failure ${id}, ${plural(seeds, 'seed')}: ${sentence}`;
+  const head = `failure ${id}, ${plural(seeds, 'seed')}: ${message}`;
   if (closedBy !== null) return [head, `  closed by ${closedBy}`];
-  const story = shrunk.slice(0, shown.shrunkLines).map((line) => `    ${line}`);
-  return [head, `  in ${build}; first bad: ${firstBad ?? 'not known yet'}`, ...story, `  again: ${again}`];
+  const faultLines = shrunk.slice(0, limits.shrunkLines).map((line) => `    ${line}`);
+  return [head, `  in ${build}; first bad: ${firstBad ?? 'not known yet'}`, ...faultLines, `  reproduce: ${reproduce}`];
 }
 
 export function statusLines({ name, jobs, machines, campaigns, failures }: FleetReport): string[] {
   const perHour = machines.reduce((sum, { seedsPerHour }) => sum + seedsPerHour, 0);
   return [
     `fleet ${name}: ${plural(jobs.running, 'job')} running, ${grouped(jobs.waiting)} waiting; ${plural(machines.length, 'machine')} at ${grouped(perHour)} seeds an hour; ${plural(failures.filter(({ closedBy }) => closedBy === null).length, 'open failure')}`,
-    ...campaigns.flatMap(({ id, state, done, seeds, failed, isMutants, build, trouble }) => [
+    ...campaigns.flatMap(({ id, state, done, seeds, failed, isMutants, build, lastError }) => [
       `  campaign ${id}  ${state.padEnd(7)}  ${grouped(done)}${seeds === null ? '' : ` of ${grouped(seeds)}`} ${isMutants ? 'mutants' : 'seeds'}, ${grouped(failed)} ${isMutants ? 'found' : 'failed'}  ${build}`,
-      ...(trouble === null || state === 'done' ? [] : [`    ${trouble}`]),
+      ...(lastError === null || state === 'done' ? [] : [`    ${lastError}`]),
     ]),
   ];
 }
@@ -104,7 +104,7 @@ export const dashboardPath = 'index.html#fleet=fleet.json';
 export async function writeReport(db: Database, report: FleetReport, folder: string): Promise<void> {
   try {
     await mkdir(join(folder, 'failures'), { recursive: true });
-    await cp(pageFolder, folder, { recursive: true });
+    await cp(viewerFolder, folder, { recursive: true });
     await writeFile(join(folder, 'fleet.json'), JSON.stringify(report));
     for (const { id, trace } of report.failures)
       if (trace !== null) await writeFile(join(folder, trace), (await traceOf(db, id)) ?? '');
@@ -113,7 +113,10 @@ export async function writeReport(db: Database, report: FleetReport, folder: str
   }
 }
 
-/** `address`: `PORT`, for this machine alone, or `HOST:PORT`. `allowedHosts`: more names to accept in the Host header. */
+/**
+ * Serves the dashboard. `address` is `PORT` (localhost only) or `HOST:PORT`. `allowedHosts` lists additional
+ * names to accept in the Host header.
+ */
 export async function serveReport(
   db: Database,
   address: string,
@@ -122,16 +125,16 @@ export async function serveReport(
   const [, host = '127.0.0.1', port] = /^(?:(.+):)?(\d+)$/.exec(address) ?? [];
   if (!(Number(port) < 65_536))
     throw new UsageError(`--listen: expected PORT or HOST:PORT, got "${address}".`);
-  // However many ask at once, the database is asked once.
-  let asking: Promise<string> | null = null;
+  // Concurrent requests share one database query.
+  let pendingReport: Promise<string> | null = null;
   const bodyOf = async (path: string): Promise<Uint8Array | string | null> => {
     if (path === '/fleet.json')
-      return (asking ??= reportOf(db)
+      return (pendingReport ??= reportOf(db)
         .then(JSON.stringify)
-        .finally(() => (asking = null)));
+        .finally(() => (pendingReport = null)));
     const [, id] = /^\/failures\/(\d{1,9})\.detcd$/.exec(path) ?? [];
     if (id !== undefined) return traceOf(db, Number(id));
-    return pageFile(path);
+    return readViewerFile(path);
   };
   const fix = 'To allow it, start the dashboard with --allow-host NAME or set DETCD_ALLOW_HOST.';
   const handler = requireAllowedHost(
@@ -143,7 +146,7 @@ export async function serveReport(
       if (path === '/') return void response.writeHead(302, { location: dashboardPath }).end();
       bodyOf(path).then(
         (body) => response.writeHead(body === null ? 404 : 200, headersOf(path)).end(body),
-        () => response.writeHead(503).end('the database is away'),
+        () => response.writeHead(503).end('the database is unavailable'),
       );
     },
   );

@@ -48,7 +48,8 @@ const secretContents = [
   // The key material is required, because a PEM parser contains the header alone.
   /-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----[^]{0,200}?[A-Za-z\d+/]{60}/,
   /aws_secret_access_key["'\s]*[=:]["'\s]*[a-z\d+/]{40}/i,
-  // Tokens of GitHub, npm, GitLab, Slack, Stripe, Anthropic, OpenAI, PyPI and Sentry. A prefix alone is no secret.
+  // Tokens of GitHub, npm, GitLab, Slack, Stripe, Anthropic, OpenAI, PyPI and Sentry. A prefix alone is no
+  // secret.
   /\b(?:gh[pousr]|npm)_[A-Za-z\d]{36}|\bgithub_pat_\w{60}|\bglpat-[\w-]{20}/,
   /\bxox[abeprs]-\d[A-Za-z\d-]{20}|\b[rs]k_live_[A-Za-z\d]{24}/,
   /\b(?:sk-(?:ant|proj|svcacct)-|pypi-AgE|sntry[su]_)[\w-]{40}/,

@@ -1,25 +1,27 @@
 /**
- * A worker: so many jobs at a time, for as long as it is let. It holds nothing that the fleet could miss, so it may be killed at any moment.
+ * A worker runs a fixed number of jobs at a time until it is stopped. All durable state is in the database,
+ * so it can be killed at any time.
  *
- *     the database is away      it says so once, keeps what it has found, and tries again
- *     a job can't be done       its campaign notes why, and it goes to somebody else; a campaign of which that is all that comes is stopped
- *     its own disk is full      it ends, and leaves its jobs to others
+ * - If the database is unavailable, the worker logs the error once, keeps its results and retries.
+ * - If a job fails, the campaign records why and another worker gets the job. Repeated failures stop the
+ *   campaign.
+ * - If the local disk is full, the worker exits and releases its jobs.
  *
- * A new failure is shrunk, its first bad build is found by bisection, and then the team is told.
+ * For each new failure, a worker shrinks it, bisects to the first bad build and then sends a notification.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Build, ForgedBuild, type Unpacked, type Workshop } from './builds.ts';
+import { type Build, BuildHashMismatchError, type UnpackedBuild, type BuildWorkspace } from './builds.ts';
 import { type Database, DatabaseError, queueName, type Sql } from './database.ts';
 import {
   type Batch,
-  type Errand,
+  type FailureTask,
   finish,
   type Job,
-  loanSeconds,
+  jobLeaseSeconds,
   record,
   renew,
   type Result,
-  sendOn,
+  enqueueTasks,
   stop,
   storable,
   type Strand,
@@ -33,18 +35,18 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 export interface WorkerSettings {
   readonly machine: string;
   readonly jobs: number;
-  /** Else it waits for more. */
+  /** Exit when no work is left, instead of waiting for more. */
   readonly untilDone: boolean;
   readonly webhook: string | undefined;
   readonly shrinkMs: number;
-  /** Ends it: its jobs go back at once. */
+  /** Stops the worker and releases its jobs immediately. */
   readonly signal: AbortSignal;
   readonly log: (line: string) => void;
 }
 
-/** What a job has found, to be written with its end. */
-type Findings = (sql: Sql) => Promise<unknown>;
-const nothing: Findings = () => Promise.resolve();
+/** Writes a job's results in the transaction that finishes the job. */
+type ResultWriter = (sql: Sql) => Promise<unknown>;
+const nothing: ResultWriter = () => Promise.resolve();
 
 interface Failure {
   readonly id: number;
@@ -54,43 +56,46 @@ interface Failure {
 }
 
 const triesMax = 5;
-/** An hour of tries. */
-const tellingsMax = 60;
-/** Another build may draw otherwise from the same seed: it has a failure if one of so many seeds from there on shows it. */
+/** About an hour of retries. */
+const notifyTriesMax = 60;
+/**
+ * The same seed may produce a different run in another build. A build has a failure if any of this many
+ * consecutive seeds reproduces it.
+ */
 const probeSeeds = 20;
 const buildKeptMs = 6 * 3_600_000;
 
 export class FleetWorker {
   private readonly db: Database;
-  private readonly workshop: Pick<Workshop, 'unpack'>;
+  private readonly workspace: Pick<BuildWorkspace, 'unpack'>;
   private readonly settings: WorkerSettings;
-  private readonly builds = new Map<number, { readonly ready: Promise<Unpacked>; usedMs: number }>();
-  private readonly loans = new Set<string>();
-  private lastComplaint = '';
+  private readonly builds = new Map<number, { readonly ready: Promise<UnpackedBuild>; usedMs: number }>();
+  private readonly leasedJobs = new Set<string>();
+  private lastLoggedError = '';
 
-  constructor(db: Database, workshop: Pick<Workshop, 'unpack'>, settings: WorkerSettings) {
+  constructor(db: Database, workspace: Pick<BuildWorkspace, 'unpack'>, settings: WorkerSettings) {
     this.db = db;
-    this.workshop = workshop;
+    this.workspace = workspace;
     this.settings = settings;
   }
 
   async work(): Promise<void> {
-    const timer = setInterval(() => void this.keepHouse().catch(() => undefined), (loanSeconds * 1000) / 3);
+    const timer = setInterval(() => void this.runMaintenance().catch(() => undefined), (jobLeaseSeconds * 1000) / 3);
     try {
       await Promise.all(Array.from({ length: this.settings.jobs }, () => this.takeJobs()));
     } catch (error) {
-      if (this.loans.size > 0) await this.db.boss.fail(queueName, [...this.loans]).catch(() => undefined);
+      if (this.leasedJobs.size > 0) await this.db.boss.fail(queueName, [...this.leasedJobs]).catch(() => undefined);
       if (!this.settings.signal.aborted) throw error;
     } finally {
       clearInterval(timer);
     }
   }
 
-  private async keepHouse(): Promise<void> {
-    await renew(this.db, [...this.loans]);
-    // One worker at a time is enough to look for loans that have run out.
+  private async runMaintenance(): Promise<void> {
+    await renew(this.db, [...this.leasedJobs]);
+    // Only one worker at a time needs to expire old leases.
     const due = await this.db.sql(`update fleet_queue.version set maintained_on = now()
-      where maintained_on is null or maintained_on < now() - interval '${loanSeconds / 4} seconds' returning 1`);
+      where maintained_on is null or maintained_on < now() - interval '${jobLeaseSeconds / 4} seconds' returning 1`);
     if (due.length > 0) {
       await this.db.boss.expire();
       await this.db.sql(
@@ -101,72 +106,72 @@ export class FleetWorker {
       if (Date.now() - usedMs > buildKeptMs && this.builds.delete(id)) await (await ready).remove();
   }
 
-  private rest(ms: number): Promise<void> {
+  private backOff(ms: number): Promise<void> {
     return sleep(ms * (0.5 + Math.random()), undefined, { signal: this.settings.signal });
   }
 
-  private async patiently<Answer>(work: () => Promise<Answer>): Promise<Answer> {
-    for (let restMs = 500; ; restMs = Math.min(2 * restMs, 10_000)) {
+  private async withRetries<Value>(work: () => Promise<Value>): Promise<Value> {
+    for (let delayMs = 500; ; delayMs = Math.min(2 * delayMs, 10_000)) {
       this.settings.signal.throwIfAborted();
       try {
         return await work();
       } catch (error) {
         if (!(error instanceof DatabaseError)) throw error;
-        if (error.message !== this.lastComplaint)
-          this.settings.log(`${(this.lastComplaint = error.message)} Trying again.`);
-        await this.rest(restMs);
+        if (error.message !== this.lastLoggedError)
+          this.settings.log(`${(this.lastLoggedError = error.message)} Trying again.`);
+        await this.backOff(delayMs);
       }
     }
   }
 
-  private readonly sql: Sql = (text, ...values) => this.patiently(() => this.db.sql(text, ...values));
+  private readonly sql: Sql = (text, ...values) => this.withRetries(() => this.db.sql(text, ...values));
 
   private async takeJobs(): Promise<void> {
     for (let idleMs = 0; ;) {
-      const job = await this.patiently(() => take(this.db));
+      const job = await this.withRetries(() => take(this.db));
       if (job === 'done' && this.settings.untilDone) return;
       if (job === null || job === 'done') {
-        await this.rest((idleMs = Math.min(idleMs + 250, 10_000)));
+        await this.backOff((idleMs = Math.min(idleMs + 250, 10_000)));
         continue;
       }
       idleMs = 0;
-      this.loans.add(job.id);
+      this.leasedJobs.add(job.id);
       const { data } = job;
-      const findings = await (data.kind === 'seeds' ? this.runBatch(data) : this.runErrand(data)).catch(
-        (error: unknown) => this.giveUp(job, error),
+      const writeResults = await (data.kind === 'seeds' ? this.runBatch(data) : this.runTask(data)).catch(
+        (error: unknown) => this.handleJobError(job, error),
       );
-      if (findings !== null) await this.patiently(() => finish(this.db, job, findings));
-      this.loans.delete(job.id);
-      this.lastComplaint = '';
-      // It may be this machine that is broken: others get the job first.
-      if (findings === null && data.kind === 'seeds') await this.rest(3000 * loanSeconds);
+      if (writeResults !== null) await this.withRetries(() => finish(this.db, job, writeResults));
+      this.leasedJobs.delete(job.id);
+      this.lastLoggedError = '';
+      // This machine may be the problem, so let other workers take the job first.
+      if (writeResults === null && data.kind === 'seeds') await this.backOff(3000 * jobLeaseSeconds);
     }
   }
 
-  /** Null: its loan runs out, and it is tried again. */
-  private async giveUp({ data, retryCount }: Job, error: unknown): Promise<Findings | null> {
+  /** Handles a failed job. Returns null to let its lease expire, so that it is retried. */
+  private async handleJobError({ data, retryCount }: Job, error: unknown): Promise<ResultWriter | null> {
     const reason = storable(failureReason(error));
     this.settings.signal.throwIfAborted();
     if (/no space left/.test(reason))
       throw new UsageError(`this machine's disk is full, so its jobs go to others: ${reason}`);
     this.settings.log(reason);
     if (data.kind !== 'seeds') {
-      if (retryCount < (data.kind === 'tell' ? tellingsMax : triesMax)) return null;
-      return data.kind === 'examine' ? (sql) => sendOn(this.db, sql, { ...data, kind: 'tell' }) : nothing;
+      if (retryCount < (data.kind === 'tell' ? notifyTriesMax : triesMax)) return null;
+      return data.kind === 'examine' ? (sql) => enqueueTasks(this.db, sql, { ...data, kind: 'tell' }) : nothing;
     }
     const [noted] = await this.sql<{ troubles: number }>(
       'update fleet.campaigns set trouble = $2, troubles = troubles + 1 where id = $1 returning troubles',
       data.campaign,
       reason,
     );
-    const isHopeless = error instanceof ForgedBuild || Math.min(retryCount, noted?.troubles ?? 0) >= triesMax;
+    const isHopeless = error instanceof BuildHashMismatchError || Math.min(retryCount, noted?.troubles ?? 0) >= triesMax;
     return isHopeless ? (sql) => stop(sql, data.campaign) : null;
   }
 
-  private build(id: number): Promise<Unpacked> {
-    const fetched = async (): Promise<Unpacked> => {
+  private build(id: number): Promise<UnpackedBuild> {
+    const fetched = async (): Promise<UnpackedBuild> => {
       const [build] = await this.sql<Build>('select * from fleet.builds where id = $1', id);
-      return this.workshop.unpack(build as Build, this.settings.signal);
+      return this.workspace.unpack(build as Build, this.settings.signal);
     };
     const { ready = fetched() } = this.builds.get(id) ?? {};
     this.builds.set(id, { ready, usedMs: Date.now() });
@@ -174,7 +179,7 @@ export class FleetWorker {
     return ready;
   }
 
-  private async runBatch({ strand: id, from, count }: Batch): Promise<Findings> {
+  private async runBatch({ strand: id, from, count }: Batch): Promise<ResultWriter> {
     const strand = await strandOf(this.sql, id);
     if (strand.stopped) return nothing;
     const { scenario, flags, mutants } = strand;
@@ -196,15 +201,15 @@ export class FleetWorker {
 
   // --- failures
 
-  private async runErrand({ kind, failure: id, build = 0 }: Errand): Promise<Findings> {
-    if (kind === 'tell') return this.tell(id);
+  private async runTask({ kind, failure: id, build = 0 }: FailureTask): Promise<ResultWriter> {
+    if (kind === 'tell') return this.notify(id);
     const [failure] = (await this.sql<Failure>(
       'select id, signature, strand, seed from fleet.failures where id = $1',
       id,
     )) as [Failure];
     const strand = await strandOf(this.sql, failure.strand);
     if (kind === 'examine') return this.examine(failure, strand);
-    const isThere = await this.has(build, failure, strand);
+    const isThere = await this.reproduces(build, failure, strand);
     if (isThere === null) return nothing;
     if (isThere)
       return (sql) =>
@@ -217,8 +222,8 @@ export class FleetWorker {
       );
   }
 
-  /** Null: that build can't run the scenario. */
-  private async has(
+  /** Whether the build reproduces the failure. Returns null if the build cannot run the scenario. */
+  private async reproduces(
     id: number,
     { seed, signature }: Failure,
     { scenario, flags }: Strand,
@@ -236,7 +241,7 @@ export class FleetWorker {
     }
   }
 
-  private async examine(failure: Failure, strand: Strand): Promise<Findings> {
+  private async examine(failure: Failure, strand: Strand): Promise<ResultWriter> {
     const history = (
       await this.sql<{ id: number }>(
         'select id from fleet.builds where package = $1 order by id',
@@ -246,11 +251,11 @@ export class FleetWorker {
     let [good, bad] = [-1, history.indexOf(strand.build)];
     while (bad - good > 1) {
       const middle = (good + bad) >> 1;
-      if (await this.has(history[middle] ?? 0, failure, strand)) bad = middle;
+      if (await this.reproduces(history[middle] ?? 0, failure, strand)) bad = middle;
       else good = middle;
     }
     const build = await this.build(strand.build);
-    // A run that threw has no trace.
+    // Shrinking fails for a run that threw, which has no trace.
     const shrunk = await build
       .shrink([
         strand.scenario,
@@ -268,17 +273,20 @@ export class FleetWorker {
         JSON.stringify(shrunk?.left.map(storable) ?? []),
         shrunk?.trace ?? null,
       );
-      await sendOn(
+      await enqueueTasks(
         this.db,
         sql,
         { kind: 'tell', failure: failure.id },
-        ...newest.map((id): Errand => ({ kind: 'recheck', failure: failure.id, build: id })),
+        ...newest.map((id): FailureTask => ({ kind: 'recheck', failure: failure.id, build: id })),
       );
     };
   }
 
-  /** A worker that dies between the call and the job's end makes it come twice, with the same key. */
-  private async tell(id: number): Promise<Findings> {
+  /**
+   * Logs a failure and posts it to the webhook. Delivery is at least once, and retries carry the same
+   * `Idempotency-Key`.
+   */
+  private async notify(id: number): Promise<ResultWriter> {
     const { webhook, log } = this.settings;
     const [failure] = await failuresOf(this.sql, id);
     const text = failure === undefined ? '' : failureLines(failure).join('\n');
@@ -291,16 +299,16 @@ export class FleetWorker {
       body: JSON.stringify({ text, failure }),
       signal: AbortSignal.timeout(10_000),
     };
-    // Its address is a secret, and errors would have it.
+    // The URL is a secret, and fetch errors would include it.
     const response = await fetch(webhook, call).catch(() => null);
     if (response?.ok !== true)
-      throw new Error(`the webhook ${response === null ? "can't be reached" : `answers ${response.status}`}`);
+      throw new Error(`the webhook ${response === null ? "can't be reached" : `returned ${response.status}`}`);
     return nothing;
   }
 }
 
 async function tryMutant(
-  build: Unpacked,
+  build: UnpackedBuild,
   { scenarios, flags, seeds }: Strand,
   mutant: number,
 ): Promise<Result> {

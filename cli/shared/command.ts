@@ -76,7 +76,7 @@ export class CliCommand extends Command {
     });
   }
 
-  /** The same for a handler that parses the command line itself. */
+  /** Like `runs`, for a handler that parses the command line itself. */
   runsUnparsed(handler: (args: readonly string[]) => ExitCode): this {
     return this.allowUnknownOption()
       .allowExcessArguments()

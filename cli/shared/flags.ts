@@ -47,7 +47,7 @@ export function parseTimeNs(given: string): number | 'end' {
   const match = /^(\d+)(?:\.(\d+))?(ns|us|ms|s|m|h)$/.exec(given);
   if (match !== null) {
     const [, whole = '', fraction = '', unit = ''] = match;
-    // By digits: 0.1 s is exactly 100,000,000 ns.
+    // Integer arithmetic on the digits, so that 0.1 s is exactly 100,000,000 ns.
     const scale = BigInt(unitNs[unit] as number);
     const ns = (BigInt(whole + fraction) * scale) / 10n ** BigInt(fraction.length);
     if (ns <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(ns);
@@ -59,7 +59,7 @@ export function parseTimeNs(given: string): number | 'end' {
 export function etcdBugNamed(name: string): BugId {
   if (isBugId(name)) return name;
   throw new UsageError(
-    `--bug: there is no planted bug "${name}". ${hintFor(name, bugIds, '`detcd bugs` shows all of them.')}`,
+    `--bug: there is no injectable bug "${name}". ${hintFor(name, bugIds, '`detcd bugs` lists them.')}`,
   );
 }
 
@@ -91,7 +91,7 @@ export function runOptions(except?: keyof RunFlags): Option[] {
     ),
     new Option(
       '--duration <T>',
-      "virtual time under load, such as 30s or 10m (default: the scenario's)",
+      "virtual time of the fault phase, such as 30s or 10m (default: the scenario's)",
     ).argParser(parseDurationMs),
     new Option('--bug <IDS>', 'inject these comma-separated bugs; the checkers should find them').argParser(
       (text) => text.split(','),
@@ -122,6 +122,16 @@ export function traceOptions(): Option[] {
       "the unchanged file of the trace's scenario, if it is not in the catalogue",
     ),
   ];
+}
+
+/** The value of `verboseOption`. */
+export interface VerboseFlags {
+  readonly verbose?: true;
+}
+
+/** `--verbose`, for commands that print a run's report. */
+export function verboseOption(): Option {
+  return new Option('--verbose', 'list every check, goal and knob');
 }
 
 /** The value of `outputOptions`. */

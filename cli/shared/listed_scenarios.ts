@@ -1,9 +1,11 @@
 import { catalogue } from '../../scenarios/etcd/index.ts';
-import { systemStories } from '../../scenarios/models/index.ts';
+import { modelScenarios } from '../../scenarios/models/index.ts';
+import { groupOf } from '../../scenarios/groups.ts';
 import { layoutOf } from '../../sim/run/layout.ts';
 
 interface ListedScenario {
   readonly name: string;
+  readonly group: string;
   readonly description: string;
   readonly members: number;
   readonly clients: number;
@@ -12,11 +14,11 @@ interface ListedScenario {
 }
 
 /**
- * The catalogue as `detcd list` shows it. The bundled command line has only the data: `tools/program.vite.config.mjs` works this module out
- * when it builds, because stories bring the simulator.
+ * The catalogue as `detcd list` shows it. `tools/program.vite.config.mjs` evaluates this module at build time
+ * and bundles only the data, because importing the scenarios would load the simulator.
  */
-export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...systemStories].map((scenario) => {
+export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...modelScenarios].map((scenario) => {
   const { name, description, clients, durationMs, sometimes } = scenario;
   const members = layoutOf(scenario).primary.members.length;
-  return { name, description, members, clients, durationMs, sometimes: sometimes.map(({ goal }) => goal) };
+  return { name, group: groupOf(name), description, members, clients, durationMs, sometimes: sometimes.map(({ goal }) => goal) };
 });

@@ -1,47 +1,104 @@
 /**
- * What one run came to, as a person reads it: verdict, numbers, checks, goals. (`detcd report` is about
- * swarms: swarm_report.ts.)
+ * The terminal report of one run. The verdict comes last, because that is the part still on the screen:
+ *
+ *     title and description
+ *     statistics      one row each; passed checks are only counted, unless `--verbose` is given
+ *     violations
+ *     verdict         followed by the reproduce command and the files
+ *
+ * Without `--verbose`, the report of a passing built-in scenario fits 24 lines.
  */
-import { knobText } from '../../sim/base/moment_text.ts';
+import { pathToFileURL } from 'node:url';
+import { grouped, plural, seconds, type Style, formatViolation, wrapped } from '../../sim/api/format.ts';
+import type { WrittenFiles } from '../../sim/api/run_files.ts';
+import { formatVerdict, verdictNameOf } from '../../sim/api/verdict.ts';
+import { formatKnobs } from '../../sim/base/format_values.ts';
+import { isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { grouped, plural, seconds, type Style, violationText, wrapped } from '../../sim/api/format.ts';
-import type { Violation } from '../../sim/trace/violation.ts';
+import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 
-/** What a person reads after a run. */
-export function report(info: RunInfo, style: Style): string {
-  const { summary, verdict } = info;
-  const out: string[] = [];
-  const title = `${info.scenario}  seed ${info.seed}  ${sizesOf(info).join('  ')}`;
-  out.push(style(title, 'bold'), style(wrapped(info.sentence, ''), 'dim'), '');
-  const lost = verdict.checks.filter(({ status }) => status === 'not guaranteed').length;
+/** What a command adds to a run's report. */
+export interface ReportOptions {
+  /** Lists every check, goal and knob. */
+  readonly verbose?: boolean | undefined;
+  /** More statistics, from `formatRow`. */
+  readonly rows?: readonly string[];
+  /** Replaces the run's own verdict line. */
+  readonly verdict?: string;
+  /** The lines after the verdict, from `formatFooter`. */
+  readonly footer: readonly string[];
+}
+
+const itemsShown = 3;
+const valueIndent = ' '.repeat(14);
+
+/** Formats a run's report, without a final newline. */
+export function formatRunReport(info: RunInfo, options: ReportOptions, style: Style): string {
+  const { verbose = false, rows = [], verdict = verdictLine(info, style), footer } = options;
+  const sections = [
+    [
+      style(`${info.scenario}  seed ${info.seed}  ${sizesOf(info).join('  ')}`, 'bold'),
+      style(wrapped(info.description, ''), 'dim'),
+    ],
+    [
+      ...statisticRows(info),
+      ...knobRows(info, verbose),
+      ...diskRows(info, verbose),
+      ...rows,
+      ...goalRows(info, verbose),
+      ...checkRows(info.verdict.checks, verbose, style),
+    ],
+    ...violationSections(info.verdict.violations, style),
+    [verdict, ...footer],
+  ];
+  return sections.map((lines) => lines.join('\n')).join('\n\n');
+}
+
+/** Formats a labelled line. The value is not wrapped, so that a command or a path can be copied. */
+export function formatRow(label: string, value: string): string {
+  return `  ${label}`.padEnd(valueIndent.length) + value;
+}
+
+/** Formats the lines that end a report: the reproduce command, if there is one, and the written files. */
+export function formatFooter(reproduce: string | null, written: WrittenFiles | null): string[] {
+  const rows = reproduce === null ? [] : [formatRow('reproduce', reproduce)];
+  if (written === null) return rows;
+  const report =
+    written.timeline === null
+      ? 'not written: run `npm run build` to build the viewer'
+      : pathToFileURL(written.timeline).href;
+  return [...rows, formatRow('trace', written.trace), formatRow('report', report)];
+}
+
+/** Counts the faults that a run injected. The nemesis's notes and goals are not faults. */
+export function countFaults({ faultSchedule }: RunInfo): number {
+  return faultSchedule.filter((each) => !isAnnotation(each)).length;
+}
+
+function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
+  const name = verdictNameOf(verdict);
+  const idsWith = (wanted: CheckResult['status']): string[] =>
+    verdict.checks.filter(({ status }) => status === wanted).map(({ id }) => id);
+  if (name === 'failed') return formatVerdict(name, abridge(verdict.violations.map(({ id }) => id)), style);
+  if (name === 'inconclusive') return formatVerdict(name, `not decided: ${abridge(idsWith('unknown'))}`, style);
   const time = `${seconds(summary.virtualNs)} of virtual time`;
-  out.push(
-    !verdict.passed
-      ? style(
-          verdict.violations[0] === undefined ? undecided : `VIOLATED  ${verdict.violations[0].id}`,
-          'red',
-        )
-      : lost === 0
-        ? style(`PASSED  every guarantee held for ${time}`, 'green')
-        : style(
-            `PASSED  what is promised${verdict.damage === undefined ? '' : ' on such disks'} held for ${time}; lost: ${plural(lost, 'guarantee')}`,
-            'yellow',
-          ),
-  );
-  for (const violation of verdict.violations.slice(0, violationsShown))
-    out.push('', ...violationLines(violation, style));
-  const more = verdict.violations.length - violationsShown;
-  if (more > 0) out.push('', `  and ${plural(more, 'more violation')}; the timeline has all of them`);
-  out.push(
-    '',
-    ...numbers(info),
-    ...bounds(info),
-    ...disks(info),
-    '',
-    ...checks(info, style),
-    ...goals(info, style),
-  );
-  return out.join('\n');
+  const waived = idsWith('not guaranteed').length;
+  const reason =
+    waived === 0
+      ? `no violation in ${time}`
+      : `the guarantees held for ${time}, but not ${plural(waived, 'property', 'properties')} that these faults may break`;
+  return formatVerdict(name, reason, style);
+}
+
+/** `a, b, c and 2 more`, without duplicates. */
+function abridge(items: readonly string[]): string {
+  const unique = [...new Set(items)];
+  const more = unique.length - itemsShown;
+  return unique.slice(0, itemsShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+function wrappedRow(label: string, value: string): string {
+  return formatRow(label, wrapped(value, valueIndent).trimStart());
 }
 
 /** `3 members`, `2 machines`, `1 client`: the kinds of lanes that the run has. Spares do not count. */
@@ -52,79 +109,92 @@ function sizesOf({ lanes, options: { spares = 0 } }: RunInfo): string[] {
   });
 }
 
-const undecided =
-  'UNDECIDED  too many orders to try, which is no pass: take fewer --clients or a shorter --duration';
-const violationsShown = 3;
-
-function violationLines(violation: Violation, style: Style): string[] {
-  const head = wrapped(violationText(violation), '  ');
-  const where = violation.atNs > 0 ? style(`  at ${seconds(violation.atNs)}`, 'dim') : '';
+function violationSections(violations: readonly Violation[], style: Style): string[][] {
+  const more = violations.length - itemsShown;
   return [
-    style(head, 'bold'),
-    ...violation.details.map((line) => wrapped(line.message, '    ')),
-    where,
-  ].filter((line) => line !== '');
+    ...violations
+      .slice(0, itemsShown)
+      .map((violation) => [
+        style(wrapped(formatViolation(violation), '  '), 'bold'),
+        ...violation.details.map((line) => wrapped(line.message, '    ')),
+        ...(violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : []),
+      ]),
+    ...(more > 0 ? [[`  and ${plural(more, 'more violation')}; see the report`]] : []),
+  ];
 }
 
-/** Bounds that are not the standard ones, on lines of their own. */
-function bounds({ options }: RunInfo): string[] {
-  const turned = knobText(options.knobs);
-  return turned === '' ? [] : [`  bounds      ${wrapped(turned, '              ').trimStart()}`];
-}
-
-function numbers(info: RunInfo): string[] {
+function statisticRows(info: RunInfo): string[] {
+  const { operations, messages, revision, elections, crashes, traceEvents } = info.summary;
+  const { ok, fail, unknown } = operations;
+  const outcomes = `${grouped(ok)} ok, ${grouped(fail)} failed, ${grouped(unknown)} unknown`;
   // Most systems have neither revisions nor elections.
-  const { operations, messages, revision, elections } = info.summary;
-  const total = operations.ok + operations.fail + operations.unknown;
+  const lastRevision = revision > 0 ? `; revision ${grouped(revision)}` : '';
+  const electionCount = elections > 0 ? `, ${plural(elections, 'election')}` : '';
   return [
-    `  operations  ${grouped(total)}: ${grouped(operations.ok)} ok, ${grouped(operations.fail)} refused, ${grouped(operations.unknown)} unknown${revision > 0 ? `; revision ${grouped(revision)}` : ''}`,
-    `  messages    ${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
-    `  trouble     ${plural(info.faultSchedule.length, 'intervention')}, ${plural(info.summary.crashes, 'crash', 'crashes')}${elections > 0 ? `, ${plural(elections, 'election')}` : ''}`,
-    `  events      ${grouped(info.summary.traceEvents)} in the trace, digest ${info.digest}`,
+    formatRow('operations', `${grouped(ok + fail + unknown)}: ${outcomes}${lastRevision}`),
+    formatRow(
+      'messages',
+      `${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
+    ),
+    formatRow(
+      'faults',
+      `${grouped(countFaults(info))} in the schedule; ${plural(crashes, 'crash', 'crashes')}${electionCount}`,
+    ),
+    formatRow('events', `${grouped(traceEvents)} in the trace, digest ${info.digest}`),
   ];
 }
 
-/** Which disks were damaged, and what that cost. */
-function disks({ verdict, lanes }: RunInfo): string[] {
-  const { damage } = verdict;
+function knobRows({ options: { knobs = {} } }: RunInfo, verbose: boolean): string[] {
+  const count = Object.keys(knobs).length;
+  if (count === 0) return [];
+  return [wrappedRow('knobs', verbose ? formatKnobs(knobs) : `${count} changed from the defaults`)];
+}
+
+/** Lists the damaged disks, and the guarantee that the damage suspended, if any. */
+function diskRows({ verdict: { damage }, lanes }: RunInfo, verbose: boolean): string[] {
   if (damage === undefined) return [];
-  const members = damage.members.map(
-    ({ member, faults, copy }) => `${lanes[member]?.name} ${faults.join(', ')} (${copy})`,
-  );
-  const lines = [`  disks       ${members.join('; ')}`];
-  if (damage.safetyLostNs >= 0)
-    lines.push(
-      `              from ${seconds(damage.safetyLostNs)} on more members could forget than Raft survives`,
-    );
-  else if (damage.availabilityLost)
-    lines.push('              too many were stopped at once to make a quorum');
-  for (const { message } of damage.expected.slice(0, violationsShown))
-    lines.push(`              not promised: ${message}`);
-  const more = damage.expected.length - violationsShown;
-  if (more > 0) lines.push(`              and ${more} more`);
-  return lines;
-}
-
-const marks = {
-  passed: ['ok  ', 'green'],
-  violated: ['FAIL', 'red'],
-  unknown: ['??  ', 'yellow'],
-  'not guaranteed': ['lost', 'yellow'],
-} as const;
-
-function checks(info: RunInfo, style: Style): string[] {
-  return info.verdict.checks.map((check) => {
-    const [mark, colour] = marks[check.status];
-    return `  ${style(mark, colour)}  ${check.id}${check.detail === undefined ? '' : style(`  ${check.detail.message}`, 'dim')}`;
+  const members = damage.members.map(({ member, faults, copy }) => {
+    return `${lanes[member]?.name} ${verbose ? `${faults.join(', ')} ` : ''}(${copy})`;
   });
+  const rows = [wrappedRow('disk faults', verbose ? members.join('; ') : abridge(members))];
+  if (damage.safetyLostNs >= 0)
+    rows.push(formatRow('', `from ${seconds(damage.safetyLostNs)} on, more data could be lost than Raft tolerates`));
+  else if (damage.availabilityLost) rows.push(formatRow('', 'too many disks failed at once to form a quorum'));
+  const expected = verbose ? damage.expected : [];
+  return [...rows, ...expected.map(({ message }) => wrappedRow('', `not guaranteed: ${message}`))];
 }
 
-function goals(info: RunInfo, style: Style): string[] {
-  if (info.sometimes.length === 0) return [];
+function goalRows({ sometimes }: RunInfo, verbose: boolean): string[] {
+  if (sometimes.length === 0) return [];
+  const listed = verbose ? sometimes : [];
   return [
-    '',
-    ...info.sometimes.map(({ goal, reached }) => {
-      return `  ${reached ? style('seen', 'green') : style('not ', 'yellow')}  ${goal}`;
-    }),
+    formatRow('goals', `${sometimes.filter(({ reached }) => reached).length} of ${sometimes.length} reached`),
+    ...listed.map(({ goal, reached }) => `    ${(reached ? 'reached' : 'not reached').padEnd(16)}${goal}`),
   ];
+}
+
+/** The label and color of each status, in the order in which they are listed. */
+const statusStyles = [
+  { status: 'passed', label: 'passed', color: 'green' },
+  { status: 'not exercised', label: 'not exercised', color: 'dim' },
+  { status: 'not guaranteed', label: 'not guaranteed', color: 'yellow' },
+  { status: 'unknown', label: 'inconclusive', color: 'yellow' },
+  { status: 'violated', label: 'failed', color: 'red' },
+] as const;
+
+function checkRows(checks: readonly CheckResult[], verbose: boolean, style: Style): string[] {
+  if (checks.length === 0) return [formatRow('checks', 'none')];
+  const groups = statusStyles
+    .map((each) => ({ ...each, members: checks.filter(({ status }) => status === each.status) }))
+    .filter(({ members }) => members.length > 0);
+  const shownMax = { passed: 0, 'not exercised': 0, 'not guaranteed': itemsShown, unknown: Infinity, violated: Infinity };
+  const listed = groups.flatMap(({ status, label, color, members }) =>
+    members.slice(0, verbose ? Infinity : shownMax[status]).map(({ id, detail }) => {
+      const suffix = detail === undefined ? '' : style(`  ${detail.message}`, 'dim');
+      return `    ${style(label.padEnd(16), color)}${id}${suffix}`;
+    }),
+  );
+  const counts = groups.map(({ label, members }) => `${members.length} ${label}`).join(', ');
+  const hint = listed.length < checks.length ? style(' (--verbose lists them)', 'dim') : '';
+  return [formatRow('checks', counts + hint), ...listed];
 }

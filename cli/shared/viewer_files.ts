@@ -5,12 +5,12 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 
-export const pageFolder = fileURLToPath(new URL('dist/viz', packageRoot));
+export const viewerFolder = fileURLToPath(new URL('dist/viz', packageRoot));
 
-/** Null for a path that is none of them. */
-export async function pageFile(path: string): Promise<Buffer | null> {
+/** Reads one of the viewer's files. Returns null if `path` is not one of them. */
+export async function readViewerFile(path: string): Promise<Buffer | null> {
   return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
-    ? readFile(join(pageFolder, path)).catch(() => null)
+    ? readFile(join(viewerFolder, path)).catch(() => null)
     : null;
 }
 

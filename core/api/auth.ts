@@ -27,7 +27,7 @@ export const permission = messageSchema('authpb.Permission', {
 export interface Permission extends MessageOf<typeof permission> {}
 
 export const userAddOptions = messageSchema('authpb.UserAddOptions', {
-  /** True: the user can't log in with a password, only with a certificate. */
+  /** If true, the user can authenticate only with a certificate. */
   no_password: optional(bool(1)),
 });
 export interface UserAddOptions extends MessageOf<typeof userAddOptions> {}
@@ -58,8 +58,8 @@ export const userAddRequest = messageSchema('etcdserverpb.AuthUserAddRequest', {
   password: optional(string(2)),
   options: optional(message<UserAddOptions>(3, userAddOptions)),
   /**
-   * What goes into the log instead of the password, since 3.5: bcrypt in base64. In 3.4 the password itself does, and each member
-   * hashes it with a salt of its own.
+   * The base64 bcrypt hash that replaces the password in the log since etcd 3.5. In 3.4 the log holds the
+   * password, and each member hashes it with its own salt.
    */
   hashedPassword: optional(string(4)),
 });
@@ -123,7 +123,7 @@ export const roleRevokePermissionRequest = messageSchema('etcdserverpb.AuthRoleR
 });
 export interface RoleRevokePermissionRequest extends MessageOf<typeof roleRevokePermissionRequest> {}
 
-/** Many of the answers say only that it was done. */
+/** A response with no data besides the header. */
 export interface HeaderOnlyResponse {
   readonly header: ResponseHeader;
 }

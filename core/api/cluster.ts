@@ -1,4 +1,4 @@
-/** etcd's Cluster service: who the members are. */
+/** etcd's Cluster service: membership. */
 import { header } from './kv.ts';
 import {
   bool,
@@ -11,7 +11,7 @@ import {
   uint64Id,
 } from './schema.ts';
 
-/** All 64 bits of a member's id. 0 is nobody. */
+/** A 64-bit member id. 0 means none. */
 export type MemberId = bigint;
 
 export const member = messageSchema('etcdserverpb.Member', {
@@ -21,7 +21,7 @@ export const member = messageSchema('etcdserverpb.Member', {
   peerURLs: repeated(string(3)),
   /** Empty until the member has started once. */
   clientURLs: repeated(string(4)),
-  /** True: it gets the log but has no vote. */
+  /** If true, the member replicates the log but does not vote. */
   isLearner: bool(5),
 });
 export interface ClusterMember extends MessageOf<typeof member> {}
@@ -65,7 +65,7 @@ export const memberUpdateResponse = messageSchema('etcdserverpb.MemberUpdateResp
 });
 export interface MemberUpdateResponse extends MessageOf<typeof memberUpdateResponse> {}
 
-/** etcd 3.4 answers from the member's own state; from 3.5 on the request can say that it wants a linearizable answer. */
+/** etcd 3.4 responds from the member's local state. Since 3.5 the request can ask for a linearizable read. */
 export const memberListRequest = messageSchema('etcdserverpb.MemberListRequest', {
   linearizable: optional(bool(1)),
 });

@@ -1,4 +1,4 @@
-/** etcd's errors: texts as clients match them, gRPC codes, and what a client may conclude about its request. */
+/** etcd's errors: their exact messages, their gRPC codes, and whether the request may have been applied. */
 import { authErrors } from '../store/auth/errors.ts';
 
 /** gRPC status codes by name. */
@@ -43,13 +43,13 @@ function undecided(code: CodeName, text: string): ErrorSpec {
   return { code: grpcCodes[code], message: `etcdserver: ${text}`, outcome: 'unknown' };
 }
 
-/** Errors that etcd's gRPC layer has no translation for: they leave as they are, with the code UNKNOWN. */
+/** An error that etcd's gRPC layer does not translate. It is sent unchanged, with the code UNKNOWN. */
 function untranslated(message: string, outcome: Outcome): ErrorSpec {
   return { code: grpcCodes.UNKNOWN, message, outcome };
 }
 
 const keyValueSpecs = {
-  // Found in the request itself, before it is proposed.
+  // Detected by request validation, before the request is proposed.
   emptyKey: refused('INVALID_ARGUMENT', 'key is not provided'),
   valueProvided: refused('INVALID_ARGUMENT', 'value is provided'),
   leaseProvided: refused('INVALID_ARGUMENT', 'lease is provided'),
@@ -58,14 +58,17 @@ const keyValueSpecs = {
   /** Since 3.5. */
   invalidSortOption: refused('INVALID_ARGUMENT', 'invalid sort option'),
   requestTooLarge: refused('INVALID_ARGUMENT', 'request is too large'),
-  /** Not etcd's, whose gRPC ends such a call with this code. Of a txn the changes are done. */
-  answerTooLarge: undecided('RESOURCE_EXHAUSTED', 'response is too large'),
+  /**
+   * Not an etcd error, though etcd's gRPC layer fails such a call with the same code. A txn's writes still
+   * take effect.
+   */
+  responseTooLarge: undecided('RESOURCE_EXHAUSTED', 'response is too large'),
 
-  // Found while applying, alike on every member.
+  // Detected during apply, identically on every member.
   keyNotFound: refused('INVALID_ARGUMENT', 'key not found'),
   compacted: refused('OUT_OF_RANGE', 'mvcc: required revision has been compacted'),
   futureRevision: refused('OUT_OF_RANGE', 'mvcc: required revision is a future revision'),
-  /** Also the answer to a write that was done over the quota, so what became of it is open. */
+  /** Also returned for a write that was applied over the quota, so the outcome is unknown. */
   noSpace: undecided('RESOURCE_EXHAUSTED', 'mvcc: database space exceeded'),
   leaseNotFound: refused('NOT_FOUND', 'requested lease not found'),
   leaseExists: refused('FAILED_PRECONDITION', 'lease already exists'),
@@ -75,7 +78,7 @@ const keyValueSpecs = {
 const membershipSpecs = {
   memberExists: refused('FAILED_PRECONDITION', 'member ID already exist'),
   peerUrlExists: refused('FAILED_PRECONDITION', 'Peer URLs already exists'),
-  /** rpctypes says FAILED_PRECONDITION, but the gRPC layer lets it out without a status. */
+  /** rpctypes declares FAILED_PRECONDITION, but etcd's gRPC layer sends it without a status. */
   memberNotEnoughStarted: refused('UNKNOWN', 're-configuration failed due to not enough started members'),
   memberBadUrls: refused('INVALID_ARGUMENT', 'given member URLs are invalid'),
   memberNotFound: refused('NOT_FOUND', 'member not found'),
@@ -96,10 +99,10 @@ const membershipSpecs = {
 } as const satisfies Record<string, ErrorSpec>;
 
 const serverSpecs = {
-  // The member's state when the request arrived.
+  // Caused by the member's state when the request arrived.
   tooManyRequests: refused('RESOURCE_EXHAUSTED', 'too many requests'),
   noLeader: refused('UNAVAILABLE', 'no leader'),
-  /** An alarm of nobody and of no kind has an empty record, over which every member of etcd ends. */
+  /** An alarm without a member and type has an empty record, which crashes every member of a real etcd. */
   alarmNotGiven: refused('INVALID_ARGUMENT', 'alarm not given'),
   notCapable: refused('FAILED_PRECONDITION', 'not capable'),
   corrupt: refused('DATA_LOSS', 'corrupt cluster'),
@@ -129,11 +132,11 @@ export type ErrorName = keyof typeof specs;
 export interface ErrorResponse {
   readonly kind: 'error';
   readonly code: GrpcCode;
-  /** Clients compare it whole. */
+  /** Clients match this string exactly. */
   readonly message: string;
 }
 
-/** Every error a member answers with, ready to send. */
+/** The response for every error that a member can return. */
 export const errors: { readonly [Name in ErrorName]: ErrorResponse } = buildErrors();
 
 function buildErrors(): { [Name in ErrorName]: ErrorResponse } {
@@ -149,13 +152,13 @@ const outcomes: ReadonlyMap<string, Outcome> = new Map(
   Object.values<ErrorSpec>(specs).map((spec) => [spec.message, spec.outcome] as const),
 );
 
-/** Whether a text is one of etcd's, and its code; for errors that arrive as texts. */
-export function errorOfText(message: string): ErrorResponse | null {
+/** Looks up an etcd error by its message. Returns null if the message is unknown. */
+export function errorFromMessage(message: string): ErrorResponse | null {
   for (const name of errorNames) if (errors[name].message === message) return errors[name];
   return null;
 }
 
-/** What a client may conclude from an error. A text that is not etcd's leaves everything open. */
+/** Returns whether the failed request may have been applied. An unrecognized message gives 'unknown'. */
 export function outcomeOf(error: ErrorResponse): Outcome {
   return outcomes.get(error.message) ?? 'unknown';
 }

@@ -1,7 +1,8 @@
 /**
- * Requests, answers and errors in the form of etcd's JSON gateway, which takes them by POST at paths such as /v3/kv/put:
+ * Requests, responses and errors in the format of etcd's JSON gateway, which serves POST at paths such as
+ * /v3/kv/put:
  *
- *     {"key":"Zm9v","value":"YmFy","lease":"7"}      bytes are base64, integers of 64 bits are strings
+ *     {"key":"Zm9v","value":"YmFy","lease":"7"}      bytes are base64, 64-bit integers are strings
  */
 import { decodeBase64Loosely, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
@@ -24,7 +25,7 @@ const kindByPath: ReadonlyMap<string, RequestKind> = new Map(
   requestKinds.flatMap((kind) => rpcs[kind].httpPaths.map((path) => [path, kind] as const)),
 );
 
-/** What is asked for at a path of the gateway, such as /v3/kv/put; null if there is nothing. */
+/** Returns the RPC served at a gateway path such as /v3/kv/put, or null. */
 export function routeOf(path: string): RequestKind | 'watch' | 'snapshot' | null {
   if (watchRpc.httpPaths.includes(path)) return 'watch';
   if (snapshotRpc.httpPaths.includes(path)) return 'snapshot';
@@ -45,7 +46,7 @@ export function responseFromJson(kind: RequestKind, text: string): SuccessRespon
   return responseOf(kind, messageFromJson(rpcOf(kind).response, text, Infinity));
 }
 
-/** The body of an answer; LeaseKeepAlive's is wrapped by `streamLine`, as it is a stream. */
+/** Encodes a response body. Wrap LeaseKeepAlive responses with `streamLine`, because that RPC is a stream. */
 export function responseToJson(response: SuccessResponse): string {
   return messageToJson(rpcOf(response.kind).response, bodyOf(response));
 }
@@ -55,12 +56,12 @@ export function watchRequestFromJson(text: string): WatchRequest {
   return messageFromJson(watchRpc.request, text);
 }
 
-/** One answer of a stream. */
+/** Wraps one response of a streaming RPC. */
 export function streamLine(json: string): string {
   return `{"result":${json}}\n`;
 }
 
-/** The body of an answer that is an error; `httpStatusOf` goes with it. */
+/** Encodes an error response body. `httpStatusOf` gives the matching status. */
 export function errorToJson(error: ErrorResponse): string {
   const message = quote(error.message);
   return `{"error":${message},"message":${message},"code":${error.code}}`;
@@ -88,8 +89,9 @@ export function httpStatusOf(code: GrpcCode): number {
 // --- writing
 
 /**
- * Messages as the JSON gateway of etcd 3.4 prints them: fields in the order of the protocol's text under their own names, zero values
- * left out, integers of 64 bits as strings, bytes as base64, enums by name, no space.
+ * Encodes a message as etcd 3.4's JSON gateway does. Fields keep their .proto names and order, and zero
+ * values are omitted. 64-bit integers are strings, bytes are base64 and enums are names. There is no
+ * whitespace.
  */
 export function messageToJson<T>(schema: MessageSchema<T>, value: T): string {
   const { toFields } = schema;
@@ -141,7 +143,10 @@ function valueToJson(type: ValueType, value: unknown): string {
   }
 }
 
-/** Go's encoding/json escapes what could end a script element, and line separators, too; it has no short forms but three. */
+/**
+ * Quotes a string like Go's encoding/json: escapes HTML characters and line separators, and uses short
+ * escapes only for \n, \r and \t.
+ */
 export function quote(text: string): string {
   // oxlint-disable-next-line no-control-regex
   const escaped = text.replace(/["\\\u0000-\u001f<>&\u2028\u2029]/g, (character) => {
@@ -162,10 +167,11 @@ const shortEscapes: ReadonlyMap<string, string> = new Map([
 // --- reading
 
 /**
- * JSON requests, as the gateway of etcd takes them: fields under the protocol's name or its camel case, integers as numbers or as
- * strings, enums by name or by number, null as absent, unknown fields ignored. Errors name the field.
+ * Decodes a message as etcd's gateway does. It accepts .proto or camelCase field names, integers as numbers
+ * or strings, and enums by name or number. It treats null as absent, ignores unknown fields, and reads an
+ * empty string as {}.
  *
- * Throws JsonError. An empty text counts as {}.
+ * Throws a JsonError that names the invalid field.
  */
 export function messageFromJson<T>(schema: MessageSchema<T>, text: string, valuesMax = jsonValuesMax): T {
   const value: JsonValue = text.trim() === '' ? new Map<string, JsonValue>() : parseJson(text, valuesMax);
@@ -193,7 +199,7 @@ function fromValue<T>(schema: MessageSchema<T>, value: JsonValue, path: string):
 
 function objectOf(value: JsonValue, path: string): JsonObject {
   if (value instanceof Map) return value as JsonObject;
-  throw wrong(path, 'an object', value);
+  throw typeMismatch(path, 'an object', value);
 }
 
 function absentValue({ repeated, type }: NamedField): unknown {
@@ -220,7 +226,7 @@ function absentValue({ repeated, type }: NamedField): unknown {
 
 function fieldFromJson(spec: NamedField, value: JsonValue, path: string): unknown {
   if (!spec.repeated) return valueFromJson(spec.type, value, path);
-  if (!Array.isArray(value)) throw wrong(path, 'an array', value);
+  if (!Array.isArray(value)) throw typeMismatch(path, 'an array', value);
   const elements = value as readonly JsonValue[];
   return elements.map((element, index) => valueFromJson(spec.type, element, `${path}[${index}]`));
 }
@@ -228,7 +234,7 @@ function fieldFromJson(spec: NamedField, value: JsonValue, path: string): unknow
 function valueFromJson(type: ValueType, value: JsonValue, path: string): unknown {
   switch (type.kind) {
     case 'bool':
-      if (typeof value !== 'boolean') throw wrong(path, 'true or false', value);
+      if (typeof value !== 'boolean') throw typeMismatch(path, 'true or false', value);
       return value;
     case 'int64':
     case 'uint64':
@@ -240,7 +246,7 @@ function valueFromJson(type: ValueType, value: JsonValue, path: string): unknown
     case 'bytes':
       return bytesFromJson(value, path);
     case 'string':
-      if (typeof value !== 'string') throw wrong(path, 'a string', value);
+      if (typeof value !== 'string') throw typeMismatch(path, 'a string', value);
       return fromText(value);
     case 'enum':
       return enumFromJson(type.names, value, path);
@@ -261,14 +267,14 @@ function integer(kind: ValueType['kind'], value: JsonValue, path: string): bigin
   const parsed = typeof value === 'string' && /^-?(?:0|[1-9]\d{0,19})$/.test(value) ? BigInt(value) : value;
   const [min, max] = bounds[kind] ?? [0n, 0n];
   if (typeof parsed !== 'bigint' || parsed < min || parsed > max) {
-    throw wrong(path, `an integer from ${min} to ${max}`, value);
+    throw typeMismatch(path, `an integer from ${min} to ${max}`, value);
   }
   return parsed;
 }
 
 const numberMax = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** As on the wire: a number beyond 2^53 either way becomes the nearest one within. */
+/** Clamps to the safe integer range, as the protobuf decoder does. */
 function clamp(value: bigint): number {
   if (value > numberMax) return Number.MAX_SAFE_INTEGER;
   return value < -numberMax ? Number.MIN_SAFE_INTEGER : Number(value);
@@ -276,42 +282,42 @@ function clamp(value: bigint): number {
 
 function bytesFromJson(value: JsonValue, path: string): ByteString {
   const bytes = typeof value === 'string' ? decodeBase64Loosely(value) : null;
-  if (bytes === null) throw wrong(path, 'base64', value);
+  if (bytes === null) throw typeMismatch(path, 'base64', value);
   return bytes;
 }
 
 function enumFromJson(names: readonly string[], value: JsonValue, path: string): string | number {
   if (typeof value === 'string' && names.includes(value)) return value;
   if (typeof value !== 'bigint' || BigInt.asIntN(32, value) !== value)
-    throw wrong(path, `one of ${names.join(', ')}`, value);
+    throw typeMismatch(path, `one of ${names.join(', ')}`, value);
   return names[Number(value)] ?? Number(value);
 }
 
-const shownMax = 40;
+const quotedLengthMax = 40;
 
-function wrong(path: string, expected: string, found: JsonValue): JsonError {
+function typeMismatch(path: string, expected: string, found: JsonValue): JsonError {
   return new JsonError(`${path === '' ? 'message' : path}: expected ${expected}, found ${describe(found)}`);
 }
 
 function describe(value: JsonValue): string {
   if (typeof value === 'string') {
-    return `"${value.length > shownMax ? `${value.slice(0, shownMax)}...` : value}"`;
+    return `"${value.length > quotedLengthMax ? `${value.slice(0, quotedLengthMax)}...` : value}"`;
   }
   if (value instanceof Map) return 'an object';
   return Array.isArray(value) ? 'an array' : String(value as null | boolean | number | bigint);
 }
 
-/** What is wrong with a text, and where. */
+/** Invalid JSON. The message gives the position or field. */
 export class JsonError extends Error {
   override readonly name = 'JsonError';
 }
 
 type JsonObject = ReadonlyMap<string, JsonValue>;
 
-/** A number with a fraction, an exponent or more digits than 64 bits have is a `number`, any other a `bigint`. */
+/** An integer of up to 20 characters is a `bigint`. Any other JSON number is a `number`. */
 type JsonValue = null | boolean | number | bigint | string | readonly JsonValue[] | JsonObject;
 
-/** Keeps what JSON.parse loses: integers of 64 bits come out as bigints, whole. Throws JsonError. */
+/** Parses JSON. Unlike JSON.parse, it preserves 64-bit integers as bigints. Throws JsonError. */
 export function parseJson(text: string, valuesMax = Infinity): JsonValue {
   return new Parser(text, valuesMax).document();
 }
@@ -329,7 +335,7 @@ class Parser {
   document(): JsonValue {
     const value = this.value(0);
     this.space();
-    if (this.at < this.text.length) throw this.error('something behind the value');
+    if (this.at < this.text.length) throw this.error('unexpected text after the value');
     return value;
   }
 
@@ -362,9 +368,9 @@ class Parser {
     if (this.take('{')) return this.object(depth);
     if (this.take('[')) return this.array(depth);
     if (this.take('"')) return this.string();
-    for (const [word, value] of words) {
-      if (!this.text.startsWith(word, this.at)) continue;
-      this.at += word.length;
+    for (const [literal, value] of literals) {
+      if (!this.text.startsWith(literal, this.at)) continue;
+      this.at += literal.length;
       return value;
     }
     return this.number();
@@ -401,7 +407,7 @@ class Parser {
     return fraction === '' && digits.length <= integerDigitsMax ? BigInt(digits) : Number(digits);
   }
 
-  /** What follows an opening quote. */
+  /** Parses a string whose opening quote has been consumed. */
   private string(): string {
     const start = this.at;
     let end = this.text.indexOf('"', start);
@@ -412,7 +418,7 @@ class Parser {
     }
     const plain = this.text.slice(start, end);
     this.at = end + 1;
-    if (!unplain.test(plain)) return plain;
+    if (!needsUnescaping.test(plain)) return plain;
     try {
       return JSON.parse(`"${plain}"`) as string;
     } catch {
@@ -421,7 +427,7 @@ class Parser {
     }
   }
 
-  /** An odd number of backslashes stands before it. */
+  /** A quote is escaped if an odd number of backslashes precedes it. */
   private isEscaped(quoteAt: number, start: number): boolean {
     let at = quoteAt;
     while (at > start && this.text.charCodeAt(at - 1) === backslash) at--;
@@ -431,15 +437,18 @@ class Parser {
 
 const backslash = 0x5c;
 // oxlint-disable-next-line no-control-regex
-const unplain = /[\\\u0000-\u001f]/;
+const needsUnescaping = /[\\\u0000-\u001f]/;
 
-const words: readonly (readonly [string, null | boolean])[] = [
+const literals: readonly (readonly [string, null | boolean])[] = [
   ['null', null],
   ['true', true],
   ['false', false],
 ];
 
-/** 64 bits with a sign. BigInt takes a time that grows with the square of a text's length: 13 s for 4 MB of digits. */
+/**
+ * Enough for any 64-bit integer. The limit matters because BigInt parsing is quadratic: 4 MB of digits takes
+ * 13 s.
+ */
 const integerDigitsMax = 20;
 
 const numberPattern = /-?(?:0|[1-9]\d*)((?:\.\d+)?(?:[eE][+-]?\d+)?)/y;

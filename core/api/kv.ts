@@ -25,14 +25,14 @@ import {
 export const responseHeader = messageSchema('etcdserverpb.ResponseHeader', {
   /** All 64 bits, as in etcd. */
   cluster_id: uint64Id(1),
-  /** The member that answered. */
+  /** The member that sent the response. */
   member_id: uint64Id(2),
   /** The store's revision when the request was applied. */
   revision: int64(3),
   raft_term: uint64(4),
 });
 export interface ResponseHeader extends MessageOf<typeof responseHeader> {}
-/** The first field of every answer. */
+/** The first field of every response. */
 export const header = message<ResponseHeader>(1, responseHeader);
 
 /** KeyValue is declared by the store, which writes the same bytes into the backend. */
@@ -66,7 +66,7 @@ export const rangeRequest = messageSchema('etcdserverpb.RangeRequest', {
   revision: optional(int64(4)),
   sort_order: optional(enumeration(5, sortOrder)),
   sort_target: optional(enumeration(6, sortTarget)),
-  /** True: answer from this member's state without asking the others; the answer may be old. */
+  /** If true, the member serves the read from its local state, which may be stale. */
   serializable: optional(bool(7)),
   keys_only: optional(bool(8)),
   count_only: optional(bool(9)),
@@ -80,9 +80,9 @@ export interface RangeRequest extends MessageOf<typeof rangeRequest> {}
 export const rangeResponse = messageSchema('etcdserverpb.RangeResponse', {
   header,
   kvs: repeated(message(2, keyValue)),
-  /** True if `limit` cut the answer short. */
+  /** True if `limit` truncated the result. */
   more: bool(3),
-  /** Keys in the range, whatever the limit and the revision filters. */
+  /** The number of keys in the range, ignoring the limit and the revision filters. */
   count: int64(4),
 });
 export interface RangeResponse extends MessageOf<typeof rangeResponse> {}
@@ -92,11 +92,11 @@ export const putRequest = messageSchema('etcdserverpb.PutRequest', {
   value: optional(bytes(2)),
   /** Absent or 0: the key is detached from its lease. */
   lease: optional(int64Id(3)),
-  /** True: the answer carries the pair as it was before. */
+  /** If true, the response includes the previous key-value pair. */
   prev_kv: optional(bool(4)),
-  /** True: keep the present value (an error if the key is absent). */
+  /** If true, keeps the current value. Fails if the key does not exist. */
   ignore_value: optional(bool(5)),
-  /** True: keep the present lease (an error if the key is absent). */
+  /** If true, keeps the current lease. Fails if the key does not exist. */
   ignore_lease: optional(bool(6)),
 });
 export interface PutRequest extends MessageOf<typeof putRequest> {}
@@ -150,7 +150,7 @@ const compareFields = {
   /** As in RangeRequest; with a range, every key in it must satisfy the comparison. */
   range_end: optional(bytes(64)),
 };
-/** On the wire the target stands twice, as an enum and as the oneof member that is set. */
+/** The wire form, in which the target appears twice: as an enum and as the oneof member that is set. */
 interface RawCompare extends Message<typeof compareFields> {}
 type Comparison<Target extends CompareTarget, Operand extends keyof RawCompare> = Pick<
   RawCompare,
@@ -159,7 +159,7 @@ type Comparison<Target extends CompareTarget, Operand extends keyof RawCompare> 
     Required<Pick<RawCompare, Operand>>
   >;
 
-/** The key's present field stands left of the operator, the given one right: GREATER means present > given. */
+/** Compares a key's current field (left) with the given operand (right): GREATER means current > given. */
 export type Compare =
   | Comparison<'VERSION', 'version'>
   | Comparison<'CREATE', 'create_revision'>
@@ -175,10 +175,10 @@ export const compare = unionSchema<Compare, RawCompare>(
   toCompare,
 );
 
-/** An operand of another target than the enum's counts as absent, and absent as zero, as in etcd. */
+/** As in etcd, an operand that is missing or does not match `target` counts as zero. */
 function toCompare(raw: RawCompare): Compare {
   const compared = comparedField(raw);
-  // Added, not spread: spreading takes longer than all the rest of reading a txn.
+  // Assign instead of spreading, which would take longer than the rest of decoding a txn.
   if (raw.range_end !== undefined && raw.range_end.length > 0) {
     (compared as { range_end?: ByteString }).range_end = raw.range_end;
   }
@@ -202,8 +202,9 @@ function comparedField({ result, target, key, ...raw }: RawCompare): Compare {
 }
 
 /**
- * To etcd a target that it does not know is equal to whatever is given, and a result that it does not know holds always, but a value
- * has to be there. A version, which is 0 for a missing key and never less, can say all of that.
+ * Translates a compare with an unknown enum value into a VERSION compare with etcd's outcome. In etcd, an
+ * unknown target compares as equal. An unknown result always holds, except that a VALUE compare needs the key
+ * to exist. A version is 0 for a missing key and never negative, so it can express each case.
  */
 function unknownCompare(
   result: CompareResult | number,
@@ -224,7 +225,10 @@ export type RequestOp =
   | { readonly kind: 'delete_range'; readonly delete_range: DeleteRangeRequest }
   | { readonly kind: 'txn'; readonly txn: TxnRequest };
 
-/** An operation in which nothing is chosen: a put without a key, which nobody does. It is refused in words of its own. */
+/**
+ * Stands for a RequestOp with no oneof member set. Validation recognizes it by identity and returns a
+ * specific error.
+ */
 export const noOperation: RequestOp = { kind: 'put', put: { key: emptyByteString } };
 
 const requestOpFields = {
@@ -253,7 +257,10 @@ export const requestOp: MessageSchema<RequestOp> = unionSchema<RequestOp, Messag
   },
 );
 
-/** If every compare holds, `success` is done in order, else `failure`; all in one revision. */
+/**
+ * Runs `success` if every compare holds, otherwise `failure`. The operations run in order and share one
+ * revision.
+ */
 export const txnRequest = messageSchema('etcdserverpb.TxnRequest', {
   compare: repeated(message(1, compare)),
   success: repeated(message(2, requestOp)),
@@ -261,7 +268,10 @@ export const txnRequest = messageSchema('etcdserverpb.TxnRequest', {
 });
 export interface TxnRequest extends MessageOf<typeof txnRequest> {}
 
-/** The txn and all txns in it, each before those in it. They may be nested however deep, so nothing that walks through them may call itself. */
+/**
+ * Returns the txn and all nested txns, parents first. Nesting depth is unbounded, so traversals must not
+ * recurse.
+ */
 export function txnsIn(txn: TxnRequest): readonly TxnRequest[] {
   const found = [txn];
   for (const { success, failure } of found) {
@@ -307,17 +317,17 @@ export const responseOp: MessageSchema<ResponseOp> = unionSchema<
 
 export const txnResponse = messageSchema('etcdserverpb.TxnResponse', {
   header,
-  /** True if `success` was done. */
+  /** True if the `success` branch ran. */
   succeeded: bool(2),
-  /** One answer per operation of the chosen branch, of the same kind and in the same order. */
+  /** One response per operation of the chosen branch, in the same order. */
   responses: repeated(message(3, responseOp)),
 });
 export interface TxnResponse extends MessageOf<typeof txnResponse> {}
 
 export const compactionRequest = messageSchema('etcdserverpb.CompactionRequest', {
-  /** History below this revision is given up: reads below it fail from then on. */
+  /** History below this revision is discarded, and reads below it fail. */
   revision: int64(1),
-  /** True: answer only when the old pairs are gone from the backend, too. */
+  /** If true, the response is sent only after the old revisions are removed from the backend. */
   physical: optional(bool(2)),
 });
 export interface CompactionRequest extends MessageOf<typeof compactionRequest> {}

@@ -1,4 +1,7 @@
-/** etcd's Lease service. A lease is a time to live that keys can be attached to; when it ends, they are deleted. */
+/**
+ * etcd's Lease service. A lease is a time to live that keys can be attached to; when it ends, they are
+ * deleted.
+ */
 import { header } from './kv.ts';
 import {
   bool,
@@ -14,7 +17,7 @@ import {
 } from './schema.ts';
 
 export const leaseGrantRequest = messageSchema('etcdserverpb.LeaseGrantRequest', {
-  /** Seconds. The member raises it to the shortest one it supports. */
+  /** In seconds. The member raises it to its minimum TTL if necessary. */
   TTL: int64(1),
   /** Absent or 0: the member chooses. */
   ID: optional(int64Id(2)),
@@ -26,7 +29,7 @@ export const leaseGrantResponse = messageSchema('etcdserverpb.LeaseGrantResponse
   ID: int64Id(2),
   /** The seconds granted. */
   TTL: int64(3),
-  /** Never set by etcd, which answers with a gRPC error instead. */
+  /** Never set. etcd returns a gRPC error instead. */
   error: string(4),
 });
 export interface LeaseGrantResponse extends MessageOf<typeof leaseGrantResponse> {}
@@ -41,7 +44,7 @@ export const leaseRevokeResponse = messageSchema('etcdserverpb.LeaseRevokeRespon
 });
 export interface LeaseRevokeResponse extends MessageOf<typeof leaseRevokeResponse> {}
 
-/** A stream in gRPC, but each request gets exactly one answer. */
+/** Sent on a gRPC stream, on which each request gets exactly one response. */
 export const leaseKeepAliveRequest = messageSchema('etcdserverpb.LeaseKeepAliveRequest', {
   ID: int64Id(1),
 });
@@ -50,14 +53,14 @@ export interface LeaseKeepAliveRequest extends MessageOf<typeof leaseKeepAliveRe
 export const leaseKeepAliveResponse = messageSchema('etcdserverpb.LeaseKeepAliveResponse', {
   header,
   ID: int64Id(2),
-  /** Seconds from now; 0: there is no such lease. */
+  /** The new TTL in seconds, or 0 if the lease does not exist. */
   TTL: int64(3),
 });
 export interface LeaseKeepAliveResponse extends MessageOf<typeof leaseKeepAliveResponse> {}
 
 export const leaseTimeToLiveRequest = messageSchema('etcdserverpb.LeaseTimeToLiveRequest', {
   ID: int64Id(1),
-  /** True: list the attached keys. */
+  /** If true, the response lists the attached keys. */
   keys: optional(bool(2)),
 });
 export interface LeaseTimeToLiveRequest extends MessageOf<typeof leaseTimeToLiveRequest> {}
@@ -65,15 +68,15 @@ export interface LeaseTimeToLiveRequest extends MessageOf<typeof leaseTimeToLive
 export const leaseTimeToLiveResponse = messageSchema('etcdserverpb.LeaseTimeToLiveResponse', {
   header,
   ID: int64Id(2),
-  /** Seconds left; -1: there is no such lease. */
+  /** The remaining seconds, or -1 if the lease does not exist. */
   TTL: int64(3),
-  /** Seconds from one renewal to the end. */
+  /** The TTL in seconds that each renewal restores. */
   grantedTTL: int64(4),
   keys: repeated(bytes(5)),
 });
 export interface LeaseTimeToLiveResponse extends MessageOf<typeof leaseTimeToLiveResponse> {}
 
-/** All leases. */
+/** Lists all leases. */
 export const leaseLeasesRequest = messageSchema('etcdserverpb.LeaseLeasesRequest', {});
 export interface LeaseLeasesRequest extends MessageOf<typeof leaseLeasesRequest> {}
 
@@ -88,7 +91,7 @@ export const leaseLeasesResponse = messageSchema('etcdserverpb.LeaseLeasesRespon
 });
 export interface LeaseLeasesResponse extends MessageOf<typeof leaseLeasesResponse> {}
 
-/** Time left of a lease, which the leader has written into the log so that a new leader does not start it anew. */
+/** A lease's remaining TTL. The leader writes it to the log so that a new leader does not reset the TTL. */
 export const leaseCheckpoint = messageSchema('etcdserverpb.LeaseCheckpoint', {
   ID: int64Id(1),
   /** Seconds. */
@@ -96,7 +99,7 @@ export const leaseCheckpoint = messageSchema('etcdserverpb.LeaseCheckpoint', {
 });
 export interface LeaseCheckpoint extends MessageOf<typeof leaseCheckpoint> {}
 
-/** Only in raft entries: no client asks for it. */
+/** Appears only in Raft entries. Clients cannot send it. */
 export const leaseCheckpointRequest = messageSchema('etcdserverpb.LeaseCheckpointRequest', {
   checkpoints: repeated(message<LeaseCheckpoint>(1, leaseCheckpoint)),
 });

@@ -1,4 +1,4 @@
-/** etcd's Maintenance service: the state of one member, and alarms of all. */
+/** etcd's Maintenance service: member status and cluster-wide alarms. */
 import { header } from './kv.ts';
 import {
   bool,
@@ -19,7 +19,7 @@ import {
 
 export const alarmType = enumSchema('etcdserverpb.AlarmType', ['NONE', 'NOSPACE', 'CORRUPT']);
 const alarmAction = enumSchema('etcdserverpb.AlarmRequest.AlarmAction', ['GET', 'ACTIVATE', 'DEACTIVATE']);
-/** Of an alarm that has no name here: its number. It is kept and told, and has no effect. */
+/** An alarm type. An unknown type is kept as a number, and is stored and listed but has no effect. */
 export type AlarmType = (typeof alarmType.names)[number] | number;
 export type AlarmAction = (typeof alarmAction.names)[number];
 
@@ -40,9 +40,9 @@ export const alarmMember = messageSchema('etcdserverpb.AlarmMember', {
 export interface AlarmMember extends MessageOf<typeof alarmMember> {}
 
 export const alarmResponse = messageSchema('etcdserverpb.AlarmResponse', {
-  /** etcd 3.4 leaves it out. */
+  /** etcd 3.4 omits the header. */
   header: optional(header),
-  /** With GET the alarms that are on, else those that this request switched. */
+  /** For GET, the active alarms. Otherwise, the alarms that this request changed. */
   alarms: repeated(message<AlarmMember>(2, alarmMember)),
 });
 export interface AlarmResponse extends MessageOf<typeof alarmResponse> {}
@@ -55,9 +55,9 @@ export const statusResponse = messageSchema('etcdserverpb.StatusResponse', {
   version: string(2),
   /** Bytes of the backend's file, free pages included. */
   dbSize: int64(3),
-  /** 0: none is known. */
+  /** The leader's id, or 0 if unknown. */
   leader: uint64Id(4),
-  /** Committed. */
+  /** The commit index. */
   raftIndex: uint64(5),
   raftTerm: uint64(6),
   raftAppliedIndex: uint64(7),
@@ -74,12 +74,12 @@ export const defragmentRequest = messageSchema('etcdserverpb.DefragmentRequest',
 export interface DefragmentRequest extends MessageOf<typeof defragmentRequest> {}
 
 export const defragmentResponse = messageSchema('etcdserverpb.DefragmentResponse', {
-  /** etcd leaves it out. */
+  /** etcd omits the header. */
   header: optional(header),
 });
 export interface DefragmentResponse extends MessageOf<typeof defragmentResponse> {}
 
-/** Of the whole backend; equal on two members only if nothing is being written or compacted. */
+/** Hashes the whole backend. Two members agree only while no write or compaction is in progress. */
 export const hashRequest = messageSchema('etcdserverpb.HashRequest', {});
 export interface HashRequest extends MessageOf<typeof hashRequest> {}
 
@@ -91,14 +91,14 @@ export const hashResponse = messageSchema('etcdserverpb.HashResponse', {
 export interface HashResponse extends MessageOf<typeof hashResponse> {}
 
 export const hashKVRequest = messageSchema('etcdserverpb.HashKVRequest', {
-  /** Absent or 0: now. */
+  /** Absent or 0: the current revision. */
   revision: optional(int64(1)),
 });
 export interface HashKVRequest extends MessageOf<typeof hashKVRequest> {}
 
 export const hashKVResponse = messageSchema('etcdserverpb.HashKVResponse', {
   header,
-  /** 32 bits, over all pairs from `compact_revision` up to the revision asked for. */
+  /** A 32-bit hash of all pairs from `compact_revision` to the requested revision. */
   hash: uint32(2),
   compact_revision: int64(3),
 });
@@ -110,18 +110,18 @@ export const moveLeaderRequest = messageSchema('etcdserverpb.MoveLeaderRequest',
 export interface MoveLeaderRequest extends MessageOf<typeof moveLeaderRequest> {}
 
 export const moveLeaderResponse = messageSchema('etcdserverpb.MoveLeaderResponse', {
-  /** etcd leaves it out. */
+  /** etcd omits the header. */
   header: optional(header),
 });
 export interface MoveLeaderResponse extends MessageOf<typeof moveLeaderResponse> {}
 
-/** Answered by a stream of the backend's file in pieces. */
+/** Requests the backend file as a stream of chunks. */
 export const snapshotRequest = messageSchema('etcdserverpb.SnapshotRequest', {});
 export interface SnapshotRequest extends MessageOf<typeof snapshotRequest> {}
 
 export const snapshotResponse = messageSchema('etcdserverpb.SnapshotResponse', {
   header,
-  /** Bytes still to come after this piece. */
+  /** Bytes remaining after this chunk. */
   remaining_bytes: uint64(2),
   blob: bytes(3),
 });

@@ -1,8 +1,9 @@
 /**
- * What a normal raft entry holds, and how it is written: an etcdserverpb.InternalRaftRequest, which is a header and one request.
+ * The payload of a normal Raft entry: an etcdserverpb.InternalRaftRequest, made of a header and one request.
  *
- * The header says who proposed it and with which rights; every member applies the request, and the one that proposed it answers its client.
- * Logs of a real etcd can hold more: requests of the v2 store, and those of later versions, which are read but not understood.
+ * The header identifies the proposal and its user. Every member applies the request, and the proposing member
+ * responds to the client. A real etcd's log can also contain v2 store requests, and requests of newer
+ * versions, which decode as 'unknown'.
  */
 import type { ByteString } from '../base/bytes.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
@@ -23,19 +24,24 @@ import { type WireCodec, wireCodec } from './wire.ts';
 
 export interface RequestHeader {
   /**
-   * Chosen by the proposing member, so that it can hand the result to the waiting client. 0: nobody here waits. A real etcd's ids use
-   * all 64 bits; those above 2^53 are read as 0, because none of our clients waits for them.
+   * Lets the proposing member match the result to the waiting client. 0 means that no client waits. A real
+   * etcd's ids use all 64 bits, and those above 2^53 decode as 0, since no local client waits for them.
    */
   readonly ID: number;
-  /** Whose request it is, when auth is on. */
+  /** The requesting user, if auth is enabled. */
   readonly username?: ByteString;
   /** The auth store's revision at admission, re-checked at apply. */
   readonly auth_revision?: number;
-  /** Members of etcd 3.4 may apply it, too, so that all must judge its user's rights as those do. A real etcd has no such field, and skips it. */
+  /**
+   * If true, etcd 3.4 members may also apply this entry, so every member must check permissions by 3.4's
+   * rules. This field is specific to detcd, and a real etcd skips it.
+   */
   readonly as34?: boolean;
 }
 
-/** What etcd 3.5 and later put into the log instead of v2 requests (membershippb); etcd 3.4 has none of these. */
+/**
+ * What etcd 3.5 and later put into the log instead of v2 requests (membershippb); etcd 3.4 has none of these.
+ */
 const clusterVersionSetRequest = messageSchema('membershippb.ClusterVersionSetRequest', {
   /** Such as 3.5.0. */
   ver: string(1),
@@ -60,10 +66,10 @@ const downgradeInfoSetRequest = messageSchema('membershippb.DowngradeInfoSetRequ
 });
 interface DowngradeInfoSetRequest extends MessageOf<typeof downgradeInfoSetRequest> {}
 
-/** A login whose password was checked before: applying it records the token. */
+/** A login whose password has already been verified. Applying it records the token. */
 const internalAuthenticateRequest = messageSchema('etcdserverpb.InternalAuthenticateRequest', {
   name: string(1),
-  /** Left empty: it has been checked, and the log is no place for it. */
+  /** Always empty, to keep the password out of the log. */
   password: string(2),
   /** Random letters; the member that applies it appends the entry's index. */
   simple_token: string(3),
@@ -87,10 +93,13 @@ function field<Body>(number: number, name: string, schema: MessageSchema<Body>):
 const legacyIdField = 1;
 const v2Field = 2;
 const headerField = 100;
-/** In the header, far from those that etcd may come to add. */
+/** The header field number of `as34`, chosen to be far from any that etcd may add. */
 const as34Field = 1000;
 
-/** The fields of InternalRaftRequest that hold a request: client requests under their own kinds, and what only members propose. */
+/**
+ * The request fields of InternalRaftRequest: client requests by kind, and internal requests that only members
+ * propose.
+ */
 export const raftFields = {
   range: field(3, 'range', rpcs.range.request),
   put: field(4, 'put', rpcs.put.request),
@@ -133,7 +142,7 @@ export const raftFields = {
 
 export type RaftKind = keyof typeof raftFields;
 
-/** What can be in an entry, by kind. */
+/** The request body types, by kind. */
 type RaftBodies = { readonly [Kind in RaftKind]: MessageOf<(typeof raftFields)[Kind]['schema']> };
 export type RaftRequest = Tagged<RaftBodies>;
 
@@ -142,12 +151,12 @@ export interface InternalRaftRequest {
   readonly request: RaftRequest;
 }
 
-/** A normal entry's data, as far as it is understood. */
+/** The decoded data of a normal entry. */
 export type RaftEntry =
   | ({ readonly kind: 'v3' } & InternalRaftRequest)
   /** An etcdserverpb.Request of the v2 store: the data itself, or nested in an InternalRaftRequest. */
   | { readonly kind: 'v2'; readonly bytes: Uint8Array }
-  /** No request, or none that is known here: it was proposed by a later version. The numbers of its fields but for the header. */
+  /** No known request, probably from a newer version. `fields` lists the unknown field numbers. */
   | { readonly kind: 'unknown'; readonly header: RequestHeader; readonly fields: readonly number[] };
 
 interface RaftCodec {
@@ -164,14 +173,20 @@ const codecs: readonly RaftCodec[] = (Object.keys(raftFields) as RaftKind[]).map
 const codecByKind: ReadonlyMap<string, RaftCodec> = new Map(codecs.map((codec) => [codec.kind, codec]));
 const codecByNumber: ReadonlyMap<number, RaftCodec> = new Map(codecs.map((codec) => [codec.number, codec]));
 
-/** Whether a client's request goes through the log as it is. `authenticate` goes as `internal_authenticate`. */
+/**
+ * Whether a client request is proposed unchanged. `authenticate` is proposed as `internal_authenticate`
+ * instead.
+ */
 export function isRaftRequest(request: ClientRequest): request is ClientRequest & RaftRequest {
   return codecByKind.has(request.kind);
 }
 
 const entryWriter = new ProtobufWriter();
 
-/** The bytes of a raft entry, in the order of the field numbers: the header, field 100, after most requests but before those of auth. */
+/**
+ * Encodes an entry's data in field number order. The header (field 100) follows most requests but precedes
+ * auth requests.
+ */
 export function encodeRaftRequest(entry: InternalRaftRequest): Uint8Array {
   const { header, request } = entry;
   const codec = codecByKind.get(request.kind);
@@ -193,8 +208,9 @@ function writeHeader(writer: ProtobufWriter, header: RequestHeader): void {
 }
 
 /**
- * Reads an entry's data. What is no InternalRaftRequest is taken for a v2 request, as etcd does: no v2 request can be mistaken for a
- * v3 one, since the letters of its method, field 2, make no message.
+ * Decodes an entry's data. As in etcd, anything that is not an InternalRaftRequest is treated as a v2
+ * request. The two cannot be confused, because a v2 request's field 2 is a method name, which does not parse
+ * as a message.
  */
 export function readRaftEntry(bytes: Uint8Array): RaftEntry {
   try {
@@ -228,7 +244,7 @@ function readFields(bytes: Uint8Array): RaftEntry {
   return request === null ? { kind: 'unknown', header, fields: unknown } : { kind: 'v3', header, request };
 }
 
-/** The bytes of a nested message; throws ProtobufError if they are none. */
+/** Returns the bytes of a nested message. Throws ProtobufError if they do not parse as one. */
 function nestedMessage(reader: ProtobufReader): Uint8Array {
   const bytes = reader.bytes();
   const inner = new ProtobufReader(bytes);
@@ -248,7 +264,7 @@ function readHeader(reader: ProtobufReader): RequestHeader {
   return header;
 }
 
-/** Ids with more bits were clamped, or, with the highest one, negative. */
+/** Maps ids above 2^53 to 0. They were decoded as clamped or negative numbers. */
 function knownId(id: number): number {
   return id > 0 && id < Number.MAX_SAFE_INTEGER ? id : 0;
 }

@@ -1,9 +1,10 @@
 /**
- * The rpcs of etcd 3.4 by kind: where gRPC and the JSON gateway find them, and the tables of their messages (schema.ts).
+ * The RPCs of etcd 3.4: their gRPC and JSON gateway paths, message schemas (see schema.ts) and stateless
+ * validation (`validateRequest`).
  *
- * Shapes and field names of messages are etcdserverpb's (auth messages without their prefix `Auth`). Where the protocol has a oneof, these
- * are unions with a `kind` (or, for Compare, the `target`). Strings of the protocol are byte strings, as keys are: UTF-8, in the order of
- * bytes. What can be said of a request by itself is checked here, too (`validateRequest`).
+ * Message shapes and field names follow etcdserverpb, with the `Auth` prefix dropped from type names. A oneof
+ * becomes a union tagged by `kind` (`target` for Compare). Protocol strings are UTF-8 byte strings, like
+ * keys.
  */
 import { type ByteString, emptyByteString, toText } from '../base/bytes.ts';
 import { SortedMap } from '../base/sorted_map.ts';
@@ -22,23 +23,26 @@ import type { MessageOf, MessageSchema } from './schema.ts';
 import * as watch from './watch.ts';
 import type { WatchRequest, WatchResponse } from './watch.ts';
 
-/** What a request needs while auth is on, as in etcd 3.5.36. */
-export type Right =
-  /** Nothing, not even a good token. */
+/** The permission that an RPC requires while auth is enabled, as in etcd 3.5.36. */
+export type RequiredPermission =
+  /** None, not even a valid token. */
   | 'nothing'
-  /** To be signed in. */
+  /** Any authenticated user. */
   | 'user'
-  /** The role root. */
+  /** The root role. */
   | 'root'
-  /** What `core/server/apply_auth.ts` says of the keys, the lease or the name that it is about; of a watch's keys: `watches.ts`. */
+  /**
+   * Depends on the keys, lease or name in the request. See `core/server/apply_auth.ts`, and `watches.ts` for
+   * watches.
+   */
   | 'depends';
 
 export interface Rpc<Request, Response> {
-  /** `/package.Service/Method`, as it stands in gRPC's `:path`. */
+  /** `/package.Service/Method`, the value of gRPC's `:path` header. */
   readonly grpcPath: string;
-  /** Where the JSON gateway takes it (POST). None: gRPC only. */
+  /** The JSON gateway's POST paths. Empty if the RPC is gRPC only. */
   readonly httpPaths: readonly string[];
-  readonly needs: Right;
+  readonly needs: RequiredPermission;
   readonly request: MessageSchema<Request>;
   readonly response: MessageSchema<Response>;
 }
@@ -46,7 +50,7 @@ export interface Rpc<Request, Response> {
 function rpc<Request, Response>(
   grpcPath: string,
   httpPaths: readonly string[],
-  needs: Right,
+  needs: RequiredPermission,
   request: MessageSchema<Request>,
   response: MessageSchema<Response>,
 ): Rpc<Request, Response> {
@@ -171,7 +175,8 @@ export const rpcs = {
     maintenance.defragmentRequest,
     maintenance.defragmentResponse,
   ),
-  // Two rpcs of 3.4 claim this path, and the first has it; HashKV got one of its own only in 3.6.
+  // In etcd 3.4, Hash and HashKV both declare this path and Hash wins. HashKV has its own path only since
+  // 3.6.
   hash: rpc<maintenance.HashRequest, maintenance.HashResponse>(
     'Maintenance/Hash',
     ['/v3/maintenance/hash'],
@@ -308,7 +313,10 @@ export const rpcs = {
   ),
 };
 
-/** Answered by a stream. LeaseKeepAlive, too, is one in gRPC, but with one answer for each request. */
+/**
+ * The streaming Watch RPC. LeaseKeepAlive also streams, but is listed in `rpcs` because it has one response
+ * per request.
+ */
 export const watchRpc: Rpc<WatchRequest, WatchResponse> = rpc(
   'Watch/Watch',
   ['/v3/watch'],
@@ -317,7 +325,7 @@ export const watchRpc: Rpc<WatchRequest, WatchResponse> = rpc(
   watch.watchResponse,
 );
 
-/** Answered by a stream that ends with the file. */
+/** The Snapshot RPC, which streams the backend file. */
 export const snapshotRpc: Rpc<SnapshotRequest, SnapshotResponse> = rpc(
   'Maintenance/Snapshot',
   ['/v3/maintenance/snapshot'],
@@ -329,7 +337,10 @@ export const snapshotRpc: Rpc<SnapshotRequest, SnapshotResponse> = rpc(
 export type RequestKind = keyof typeof rpcs;
 export const requestKinds: readonly RequestKind[] = Object.keys(rpcs) as RequestKind[];
 
-/** Messages by kind: the rpc's name in snake case. Every request gets one answer; Watch and Snapshot are streams of their own. */
+/**
+ * Message types by kind, which is the RPC's name in snake case. Excludes the streaming RPCs Watch and
+ * Snapshot.
+ */
 export type RequestBodies = { readonly [Kind in RequestKind]: MessageOf<(typeof rpcs)[Kind]['request']> };
 export type ResponseBodies = { readonly [Kind in RequestKind]: MessageOf<(typeof rpcs)[Kind]['response']> };
 
@@ -338,22 +349,22 @@ export type Tagged<Bodies> = {
   [K in keyof Bodies]: { readonly kind: K } & { readonly [Name in K]: Bodies[K] };
 }[keyof Bodies];
 
-/** What a client may ask a member. */
+/** Any request that a client can send to a member. */
 export type ClientRequest = Tagged<RequestBodies>;
 
-/** The answer if all went well: of the same kind as the request. */
+/** A successful response. Its kind matches the request's. */
 export type SuccessResponse = Tagged<ResponseBodies>;
 
 export type ClientResponse = SuccessResponse | ErrorResponse;
 
-/** `{ kind, [kind]: body }`, which V8 does several times slower when it is written like that. */
+/** Builds `{ kind, [kind]: body }`. V8 is several times slower with a computed key in a literal. */
 export function tagged(kind: string, body: unknown): Readonly<Record<string, unknown>> {
   const message: Record<string, unknown> = { kind };
   message[kind] = body;
   return message;
 }
 
-/** Whether a request is one of the four that may stand in a txn. */
+/** Whether a request is one of the four kinds allowed in a txn. */
 export function isRequestOp(request: { readonly kind: string }): request is kv.RequestOp {
   const { kind } = request;
   return kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
@@ -366,7 +377,10 @@ const authKinds = [
   ...(['role_grant_permission', 'role_revoke_permission'] as const),
 ] as const;
 
-/** All of the Auth service but Authenticate, which takes two steps. Reads, too, go through the log. */
+/**
+ * Any Auth service request except Authenticate, which takes two steps. All of them go through the log, even
+ * reads.
+ */
 export type AuthRequest = Extract<ClientRequest, { readonly kind: (typeof authKinds)[number] }>;
 
 const authKindsKnown: ReadonlySet<string> = new Set(authKinds);
@@ -375,34 +389,40 @@ export function isAuthRequest(request: { readonly kind: string }): request is Au
   return authKindsKnown.has(request.kind);
 }
 
-/** A header that knows the revision only. Answers inside a txn keep it; the member completes the outermost one. */
+/**
+ * A header with only the revision set. Responses nested in a txn keep it. `withMember` completes the
+ * outermost one.
+ */
 export function revisionHeader(revision: number): ResponseHeader {
   return { cluster_id: 0n, member_id: 0n, revision, raft_term: 0 };
 }
 
-/** Fills the outermost header with who answered; its revision stays. Errors and answers without a header have none to fill. */
+/**
+ * Adds the cluster id, member id and term to the outermost header. Errors and responses without a header are
+ * unchanged.
+ */
 export function withMember(
   response: ClientResponse,
   member: { readonly cluster_id: bigint; readonly member_id: bigint; readonly raft_term: number },
 ): ClientResponse {
   if (response.kind === 'error') return response;
   const { kind } = response;
-  // The kind names the one other property, which TypeScript can't follow through a union.
+  // The body is stored under the key `kind`, which TypeScript cannot narrow across the union.
   const body = (response as unknown as Readonly<Record<string, { readonly header?: ResponseHeader }>>)[kind];
   if (body?.header === undefined) return response;
   const { cluster_id, member_id, raft_term } = member;
   const header: ResponseHeader = { cluster_id, member_id, revision: body.header.revision, raft_term };
-  // A spread with a changed property takes V8 microseconds.
+  // Copy in a loop, because a spread with an overridden property takes V8 microseconds.
   const filled: Record<string, unknown> = {};
   for (const name in body) filled[name] = name === 'header' ? header : body[name as 'header'];
   return tagged(kind, filled) as unknown as ClientResponse;
 }
 
-// --- checks that need nothing but the request, made before it is proposed (in etcd: the gRPC layer)
+// --- stateless validation before a request is proposed (in etcd: the gRPC layer)
 
 /**
- * Null if the request may be proposed, else the error to answer with. What needs the store is found while applying, in the order in
- * which etcd finds it: a time to live that is too long, a revision that is not there, a user or role without a name (etcd 3.4).
+ * Returns the error response for an invalid request, or null if it may be proposed. As in etcd 3.4, some
+ * checks happen only during apply: an excessive TTL, a missing revision, and an empty user or role name.
  */
 export function validateRequest(
   request: ClientRequest,
@@ -415,7 +435,7 @@ export function validateRequest(
       return checkOp(request, operationsMax);
     case 'txn':
       return (
-        checkTxn(request.txn, operationsMax) ?? checkWhole(request.txn) ?? checkDuplicateKeys(request.txn)
+        checkTxn(request.txn, operationsMax) ?? checkTxnTotals(request.txn) ?? checkDuplicateKeys(request.txn)
       );
     case 'member_add':
       return validPeerUrls(request.member_add.peerURLs) ? null : errors.memberBadUrls;
@@ -430,7 +450,7 @@ export function validateRequest(
       return request.role_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
     case 'role_grant_permission': {
       const { perm } = request.role_grant_permission;
-      // Applying it would end every member of etcd 3.4; 3.5 refuses it.
+      // Applying this would crash every etcd 3.4 member. etcd 3.5 rejects it.
       if (perm === undefined) return errors.permissionNotGiven;
       return isValidPermission(perm) ? null : errors.invalidAuthManagement;
     }
@@ -452,15 +472,18 @@ function checkOp(op: RequestOp, operationsMax: number): ErrorResponse | null {
   return null;
 }
 
-/** An unknown order is none, but an order by what is unknown ends every etcd 3.4 that is asked for it; 3.5 refuses it. */
+/**
+ * An unknown sort order means no sorting. An unknown sort target crashes etcd 3.4, so it is rejected as in
+ * 3.5.
+ */
 function checkRange({ key, sort_order, sort_target }: kv.RangeRequest): ErrorResponse | null {
   if (key.length === 0) return errors.emptyKey;
   return typeof sort_target === 'number' && typeof sort_order !== 'number' ? errors.invalidSortOption : null;
 }
 
 /**
- * A level counts as the longest of its three lists, and what is left over is the bound for each txn nested in it: siblings
- * do not add up, levels do.
+ * Validates a txn and enforces etcd's operation limit. Each level uses up the length of its longest list, and
+ * the remainder applies to each nested txn separately. So nesting levels add up, but sibling txns do not.
  */
 function checkTxn(txn: TxnRequest, operationsMax: number): ErrorResponse | null {
   const operations = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
@@ -475,8 +498,10 @@ function checkTxn(txn: TxnRequest, operationsMax: number): ErrorResponse | null 
   return null;
 }
 
-/** What etcd does not count, because siblings do not add up. */
-function checkWhole(txn: TxnRequest): ErrorResponse | null {
+/**
+ * Enforces detcd's limits on the total operations and ranges, which etcd's per-level limit does not bound.
+ */
+function checkTxnTotals(txn: TxnRequest): ErrorResponse | null {
   let operations = 0;
   let ranges = 0;
   const count = (range_end: ByteString | undefined): void => {
@@ -503,18 +528,21 @@ interface Footprint {
 }
 
 /**
- * All changes of a txn share one revision, and a key has one value at a revision: a txn that may put a key twice, or put a key
- * that it may also delete, is refused. Deletes may overlap, and branches that exclude each other may share keys.
+ * Rejects a txn that may put a key twice, or both put and delete it. All writes of a txn share one revision,
+ * and a key has one value per revision. Deletes may overlap, and mutually exclusive branches may share keys.
  *
- * Stricter than etcd in two known holes of its check: a delete that is open-ended ("\0", etcd issue 22445) counts in full, and
- * the order of nested txns does not matter (etcd issue 16380).
+ * This closes two known gaps in etcd's check: an open-ended delete ("\0") is fully considered (etcd issue
+ * 22445), and the order of nested txns does not matter (etcd issue 16380).
  */
 function checkDuplicateKeys(txn: TxnRequest): ErrorResponse | null {
   const distinct = footprintOf(txn.success) !== null && footprintOf(txn.failure) !== null;
   return distinct ? null : errors.duplicateKey;
 }
 
-/** Null if two operations of the list clash. Calls itself for each level of txns, of which `checkTxn` has let few pass. */
+/**
+ * Returns null if two operations conflict. The recursion is safe, because `checkTxn` has already bounded the
+ * depth.
+ */
 function footprintOf(ops: readonly RequestOp[]): Footprint | null {
   let all: Footprint = { puts: new SortedMap(), deletes: new KeySet() };
   for (const op of ops) {
@@ -530,16 +558,16 @@ function footprintOf(ops: readonly RequestOp[]): Footprint | null {
     } else {
       const [success, failure] = [footprintOf(op.txn.success), footprintOf(op.txn.failure)];
       if (success === null || failure === null) return null;
-      const either = joined(success, failure);
+      const either = mergeFootprints(success, failure);
       if (clash(all, either)) return null;
-      all = joined(all, either);
+      all = mergeFootprints(all, either);
     }
   }
   return all;
 }
 
-/** Takes both as one. The smaller is added to the larger, so that no key is added more often than its size can double. */
-function joined(a: Footprint, b: Footprint): Footprint {
+/** Merges the smaller footprint into the larger, so that each key is moved only O(log n) times. */
+function mergeFootprints(a: Footprint, b: Footprint): Footprint {
   const [small, large] = sizeOf(a) < sizeOf(b) ? [a, b] : [b, a];
   forEachKey(small.puts, (key) => {
     large.puts.set(key, true);
@@ -568,14 +596,14 @@ function forEachKey(keys: SortedMap<ByteString, true>, each: (key: ByteString) =
 
 const schemes = ['http', 'https', 'unix', 'unixs'];
 
-/** Scheme, authority, path; then a query and a fragment, which nobody looks at. */
+/** Captures scheme, authority and path. The query and fragment are ignored. */
 const urlParts = /^([A-Za-z][A-Za-z0-9+.-]*):\/\/([^/?#]*)([^?#]*)(?:\?[^#]*)?(?:#.*)?$/;
-/** Behind an optional user: a host, in brackets if it has colons, and a port, which may be empty. */
+/** An optional user, a host (in brackets if it contains colons) and a port, which may be empty. */
 const authorityParts = /^(?:[^@\s<>"]*@)?(?:\[[^[\]@]*\]|[^:[\]@\s<>"%]*):\d*$/;
 
 /**
- * Whether etcd takes these for the URLs of a member: at least one, each with a known scheme, a host and a port, and without a path.
- * Space around them is forgiven.
+ * Whether etcd accepts these peer URLs. There must be at least one, and each needs a known scheme, a host, a
+ * port and no path. Surrounding whitespace is ignored.
  */
 export function validPeerUrls(urls: readonly ByteString[]): boolean {
   return urls.length > 0 && urls.every((url) => validPeerUrl(toText(url).trim()));

@@ -1,23 +1,24 @@
 /**
- * The notation in which etcd's API is declared. A message is a table: for each field its number, name and type on the wire, and what it
- * means. All else is made from the tables: the wire format, the JSON form, the .proto files and the TypeScript types, so that a number,
- * a name or a sentence about a field stands in one place.
+ * The schema notation for etcd's API. Each message is declared once, as a table of field names, numbers,
+ * types and doc comments. The protobuf codec, JSON codec, .proto files and TypeScript types are all derived
+ * from these tables.
  *
  *     export const userGetRequest = messageSchema('etcdserverpb.AuthUserGetRequest', { name: string(1) });
- *     export interface UserGetRequest extends MessageOf<typeof userGetRequest> {}      // { readonly name: ByteString }
+ *     export interface UserGetRequest extends MessageOf<typeof userGetRequest> {}
  *
- * In memory a message is immutable, and an absent optional field means proto3's zero value. Where the protocol has a oneof, it is a union.
+ * In memory, messages are immutable, an absent optional field means proto3's zero value, and a oneof is a
+ * union.
  */
 import type { ByteString } from '../base/bytes.ts';
 
-/** How a single value of a field is written. */
+/** The type of a single field value. */
 export type ValueType =
   | { readonly kind: 'bool' }
-  /** As a number: beyond 2^53 either way it becomes the nearest number within, since nothing counted comes near it. */
+  /** Decoded as a number, clamped to the safe integer range. No real counter gets near that limit. */
   | { readonly kind: 'int64' }
   | { readonly kind: 'uint64' }
   | { readonly kind: 'uint32' }
-  /** As a bigint: ids, which use all bits. */
+  /** Decoded as a bigint, for ids that use all 64 bits. */
   | { readonly kind: 'int64Id' }
   | { readonly kind: 'uint64Id' }
   /** Base64 in JSON. */
@@ -28,7 +29,7 @@ export type ValueType =
   | { readonly kind: 'message'; readonly schema: () => AnySchema };
 
 export interface EnumSchema<Name extends string> {
-  /** With its package, and with its message if it stands in one: `etcdserverpb.RangeRequest.SortOrder`. */
+  /** The fully qualified name, such as `etcdserverpb.RangeRequest.SortOrder`. */
   readonly enumName: string;
   /** In the order of their numbers, from 0. */
   readonly names: readonly Name[];
@@ -39,8 +40,12 @@ export interface FieldSpec {
   readonly type: ValueType;
   readonly repeated: boolean;
   /**
-   * `required`: always there in memory, if only as zero; `optional`: absent if it was not on the wire; `oneof`: optional, and written
-   * even if zero, because that it is there is what it says. A message has at most one oneof.
+   * How the field's absence is handled:
+   *
+   * - `required`: always present in memory, defaulting to zero.
+   * - `optional`: absent in memory if it was absent on the wire.
+   * - `oneof`: optional, and encoded even if zero, because its presence selects the case. A message has at
+   *   most one oneof.
    */
   readonly presence: 'required' | 'optional' | 'oneof';
 }
@@ -54,7 +59,7 @@ type Table = Readonly<Record<string, FieldSpec>>;
 type Absent = { readonly checked?: { readonly optional: true } };
 type ValueOf<Spec> = Spec extends Field<infer Value, boolean> ? Value : never;
 
-/** What a table says of its messages in memory. */
+/** The in-memory message type derived from a field table. */
 export type Message<T extends Table> = [keyof T] extends [never]
   ? Readonly<Record<string, never>>
   : { readonly [Name in keyof T as T[Name] extends Absent ? never : Name]: ValueOf<T[Name]> } & {
@@ -64,14 +69,14 @@ export type Message<T extends Table> = [keyof T] extends [never]
 /** The type of a schema's messages. */
 export type MessageOf<Schema> = Schema extends MessageSchema<infer T> ? T : never;
 
-/** What a table for messages of type T must have. */
+/** The field table required for messages of type T. */
 export type Fields<T> = {
   readonly [Name in keyof T]-?: Field<Exclude<T[Name], undefined>, undefined extends T[Name] ? true : false>;
 };
 
 export interface NamedField extends FieldSpec {
   readonly name: string;
-  /** The other name that JSON requests may use. */
+  /** The camelCase alias accepted in JSON requests. */
   readonly camelName: string;
 }
 
@@ -81,13 +86,13 @@ export type RawMessage = Readonly<Record<string, unknown>>;
 export interface MessageSchema<T> {
   /** With its package, such as `etcdserverpb.PutRequest`. */
   readonly name: string;
-  /** In the order of the protocol's text, which is that of JSON; the wire's is that of the numbers. */
+  /** In .proto declaration order, which JSON uses. The wire format orders by field number. */
   readonly fields: readonly NamedField[];
-  /** What the protocol calls its oneof, if it has one. */
+  /** The name of the message's oneof, if it has one. */
   readonly oneofName?: string;
-  /** If the message in memory is not simply its fields: a union. */
+  /** Converts a union to its raw fields. Absent if the in-memory form is just the fields. */
   readonly toFields?: (value: T) => RawMessage;
-  /** Throws a RangeError that says what is missing. */
+  /** Inverse of `toFields`. Throws a RangeError that names what is missing. */
   readonly fromFields?: (fields: RawMessage) => T;
 }
 
@@ -113,7 +118,10 @@ export function enumSchema<const Name extends string>(
   return { enumName, names };
 }
 
-/** A value is a name, or the number of one that has no name here: what it means is for who reads it to say, as in etcd. Mostly nothing. */
+/**
+ * An enum field. An unknown value decodes as its number, and the consumer decides how to treat it, as in
+ * etcd.
+ */
 export function enumeration<Name extends string>(
   number: number,
   { enumName, names }: EnumSchema<Name>,
@@ -121,7 +129,7 @@ export function enumeration<Name extends string>(
   return field(number, { kind: 'enum', enumName, names });
 }
 
-/** A nested message. A function gives the schema of one that contains itself. */
+/** A nested message field. Pass a function for a recursive schema. */
 export function message<T>(
   number: number,
   schema: MessageSchema<T> | (() => MessageSchema<T>),
@@ -150,13 +158,16 @@ export function messageSchema<T extends Table>(name: string, fields: T): Message
   return schemaOf(name, fields as unknown as Fields<Message<T>>);
 }
 
-/** The table of a message whose type is declared below core/api, where it is used, too. No field can be left out, and each must fit. */
+/**
+ * Declares a message whose TypeScript type T is defined in a lower layer. The table must cover every field of
+ * T.
+ */
 export function schemaOf<T>(name: string, fields: Fields<T>): MessageSchema<T> {
   const specs = Object.entries<FieldSpec>(fields);
   return { name, fields: specs.map(([key, spec]) => ({ ...spec, name: key, camelName: camelCase(key) })) };
 }
 
-/** A message whose form in memory is a union, given by its fields and the ways to and from them. */
+/** Declares a message whose in-memory form is a union, with conversions to and from its raw fields. */
 export function unionSchema<T, Raw>(
   name: string,
   oneofName: string,

@@ -1,4 +1,4 @@
-/** etcd's Watch service: one stream in both directions that carries any number of watchers. */
+/** etcd's Watch service: one bidirectional stream that carries any number of watchers. */
 import type { Event, EventType, WatchCreateRequest, WatchFilter } from '../store/watch/messages.ts';
 import { header, keyValue } from './kv.ts';
 import {
@@ -41,7 +41,7 @@ export const watchCancelRequest = messageSchema('etcdserverpb.WatchCancelRequest
 });
 export interface WatchCancelRequest extends MessageOf<typeof watchCancelRequest> {}
 
-/** Asks for one progress answer that holds for all watchers of the stream. */
+/** Requests one progress notification that covers all watchers of the stream. */
 export const watchProgressRequest = messageSchema('etcdserverpb.WatchProgressRequest', {});
 export interface WatchProgressRequest extends MessageOf<typeof watchProgressRequest> {}
 
@@ -49,7 +49,7 @@ export type WatchRequest =
   | { readonly kind: 'create'; readonly create: WatchCreateRequest }
   | { readonly kind: 'cancel'; readonly cancel: WatchCancelRequest }
   | { readonly kind: 'progress'; readonly progress: WatchProgressRequest }
-  /** Nothing is chosen: it changes nothing. */
+  /** No oneof member is set. The request is ignored. */
   | { readonly kind: 'none' };
 
 const watchRequestFields = {
@@ -75,7 +75,7 @@ export const watchRequest = unionSchema<WatchRequest, Message<typeof watchReques
 );
 
 export const event = schemaOf<Event>('mvccpb.Event', {
-  // A server has only these two to tell of.
+  // A server only ever sends the two known event types.
   type: enumeration(1, eventType) as Field<EventType, false>,
   kv: message(2, keyValue),
   prev_kv: optional(message(3, keyValue)),
@@ -83,16 +83,16 @@ export const event = schemaOf<Event>('mvccpb.Event', {
 
 export const watchResponse = messageSchema('etcdserverpb.WatchResponse', {
   header,
-  /** -1: no watcher in particular. */
+  /** The watcher's id, or -1 if the response is not for a specific watcher. */
   watch_id: int64(2),
-  /** True: the answer to a create request. */
+  /** True if this is the response to a create request. */
   created: bool(3),
-  /** True: the watcher is gone, nothing more will come for it. */
+  /** True if the watcher was canceled and will receive no more events. */
   canceled: bool(4),
   /** If canceled because the start revision was compacted: the lowest revision that can be watched. */
   compact_revision: int64(5),
   cancel_reason: string(6),
-  /** True: the next answer goes on with the same revision. */
+  /** True if this is a fragment that the next response continues. */
   fragment: bool(7),
   events: repeated(message(11, event)),
 });

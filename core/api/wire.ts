@@ -1,8 +1,9 @@
 /**
- * The wire format of any message that has a table. Fields are written in the order of their numbers and zero values are omitted, as
- * etcd's generated code does; members of a oneof and nested messages are written even when zero, because their presence is the choice.
+ * The protobuf codec for any message with a schema. As in etcd's generated code, fields are written in number
+ * order and zero values are omitted. Oneof members and nested messages are written even when zero, because
+ * their presence matters.
  *
- * Requests and answers travel as gRPC carries them: the body alone, since the method says of which kind it is.
+ * Requests and responses are encoded as in gRPC: only the body, since the method determines the kind.
  */
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { enumNumber, ProtobufError, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
@@ -18,26 +19,29 @@ import {
 import type { AnySchema, FieldSpec, MessageSchema, NamedField, RawMessage } from './schema.ts';
 import type { WatchRequest, WatchResponse } from './watch.ts';
 
-/** How the values of one field are written and read, with the field's number and what zero means for it built in. */
+/** Encodes and decodes one field, with its number and zero-value handling built in. */
 interface ValueCodec {
   write(writer: ProtobufWriter, value: unknown): void;
-  /** `present` is what earlier occurrences of the field gave. A message in the field has been read: `nested`. */
+  /**
+   * `present` is the value from earlier occurrences of the field. For a message field, `nested` is the
+   * decoded message.
+   */
   read(reader: ProtobufReader, present: unknown, nested: unknown): unknown;
-  /** What a required field is when it is not on the wire. */
+  /** The default for a required field that is absent on the wire. */
   zero(): unknown;
 }
 
-/** The codec of a field's messages; found late, because messages may contain themselves. */
+/** Returns the codec of a message field. It is resolved lazily, because schemas can be recursive. */
 type FindNested = () => WireCodec<unknown>;
 
 type Write = (writer: ProtobufWriter, value: unknown) => void;
 type Read = (reader: ProtobufReader, nested: unknown) => unknown;
 
-interface Single {
+interface ScalarCodec {
   /** Writes the value even if it is zero. */
   readonly write: Write;
   readonly read: Read;
-  /** Null: never skipped. */
+  /** The value to omit when encoding, or null to always encode. */
   readonly zero: unknown;
 }
 
@@ -54,7 +58,7 @@ function valueCodec(spec: NamedField, findNested: FindNested | null): ValueCodec
   return { write: writeNonZero, read, zero: () => zero };
 }
 
-function repeatedOf(spec: FieldSpec, { write, read }: Single): ValueCodec {
+function repeatedOf(spec: FieldSpec, { write, read }: ScalarCodec): ValueCodec {
   const zero = (): unknown[] => [];
   if (spec.type.kind === 'enum') return packedEnum(spec.number, spec.type.names);
   return {
@@ -70,7 +74,7 @@ function repeatedOf(spec: FieldSpec, { write, read }: Single): ValueCodec {
   };
 }
 
-/** proto3 packs repeated numbers into one field; readers take them one by one, too. */
+/** Encodes a repeated enum packed, as proto3 does. Decodes both the packed and the unpacked form. */
 function packedEnum(field: number, names: readonly string[]): ValueCodec {
   const writeNumbers = (writer: ProtobufWriter, values: readonly (string | number)[]): void => {
     for (const value of values) writer.rawVarint(enumNumber(names, value));
@@ -88,7 +92,7 @@ function packedEnum(field: number, names: readonly string[]): ValueCodec {
   };
 }
 
-function singleOf({ number: field, type }: NamedField, findNested: FindNested | null): Single {
+function singleOf({ number: field, type }: NamedField, findNested: FindNested | null): ScalarCodec {
   switch (type.kind) {
     case 'bool':
       return {
@@ -153,21 +157,21 @@ interface FieldCodec {
   readonly nested: FindNested | null;
 }
 
-/** A message that is being read. */
-interface Draft {
+/** A partly decoded message. */
+interface PartialMessage {
   readonly codec: WireCodec<unknown>;
   readonly reader: ProtobufReader;
   readonly fields: Record<string, unknown>;
-  /** The member of the oneof that came last. */
+  /** The oneof member seen last. */
   chosen: string | null;
-  /** The message that it stands in, and in which field. */
-  readonly above: Draft | null;
+  /** The parent message. `place` is the parent's field that holds this one. */
+  readonly above: PartialMessage | null;
   readonly place: FieldCodec | null;
 }
 
 /**
- * How one type of message is written and read. Reading takes no more stack for messages in messages, since a log may hold txns of any
- * depth. What is written was admitted or made here, and is never deeper than `txnOperationsMax`.
+ * The codec for one message type. Decoding is iterative, because a log may hold txns of any depth. Encoding
+ * is recursive, which is safe because validation limits the depth to `txnOperationsMax`.
  */
 export class WireCodec<T> {
   private readonly schema: MessageSchema<T>;
@@ -203,7 +207,7 @@ export class WireCodec<T> {
     this.byNumber.get(number)?.value.write(writer, value);
   }
 
-  /** Throws ProtobufError on bytes that are no such message. */
+  /** Decodes a message. Throws ProtobufError on malformed input. */
   decode(reader: ProtobufReader): T {
     let draft = this.begin(reader, null, null);
     for (;;) {
@@ -220,16 +224,20 @@ export class WireCodec<T> {
     }
   }
 
-  private begin(reader: ProtobufReader, above: Draft | null, place: FieldCodec | null): Draft {
-    // An optional message that comes in parts is put together. Of a oneof the last counts, and a required one comes once.
+  private begin(reader: ProtobufReader, above: PartialMessage | null, place: FieldCodec | null): PartialMessage {
+    // Multiple occurrences of an optional message are merged. For a oneof or required field, the last one
+    // wins.
     const isPart = place !== null && !place.spec.repeated && place.spec.presence === 'optional';
     const earlier = isPart ? above?.fields[place.name] : undefined;
     const fields = earlier === undefined ? this.zeroFields() : { ...(earlier as RawMessage) };
     return { codec: this as WireCodec<unknown>, reader, fields, chosen: null, above, place };
   }
 
-  /** Reads fields until there is one that holds a message, which is returned, or no more: null. */
-  private readUpToMessage(draft: Draft): FieldCodec | null {
+  /**
+   * Reads scalar fields up to the next message field and returns its codec. Returns null at the end of the
+   * input.
+   */
+  private readUpToMessage(draft: PartialMessage): FieldCodec | null {
     const { reader, fields } = draft;
     while (reader.next()) {
       const codec = this.byNumber.get(reader.field);
@@ -249,7 +257,7 @@ export class WireCodec<T> {
     return null;
   }
 
-  /** The message without any field on the wire. */
+  /** Returns the message that empty input decodes to. */
   zero(): T {
     return this.finish(this.zeroFields());
   }
@@ -274,7 +282,7 @@ export class WireCodec<T> {
 
 const codecs = new WeakMap<AnySchema, WireCodec<never>>();
 
-/** The codec of a schema; made once. */
+/** Returns the cached codec for a schema. */
 export function wireCodec<T>(schema: MessageSchema<T>): WireCodec<T> {
   const known = codecs.get(schema as AnySchema);
   if (known !== undefined) return known as unknown as WireCodec<T>;
@@ -295,7 +303,7 @@ export function encodeMessage<T>(schema: MessageSchema<T>, value: T): Uint8Array
   return writer.finish();
 }
 
-/** Throws ProtobufError on bytes that are no such message. */
+/** Decodes a message. Throws ProtobufError on malformed input. */
 export function decodeMessage<T>(schema: MessageSchema<T>, bytes: Uint8Array): T {
   return wireCodec(schema).decode(new ProtobufReader(bytes));
 }
@@ -305,7 +313,7 @@ export function zeroMessage<T>(schema: MessageSchema<T>): T {
   return wireCodec(schema).zero();
 }
 
-/** The body of a request or response, which stands under the name of its kind. */
+/** Returns the body of a request or response, which is stored under its kind. */
 export function bodyOf(message: ClientRequest | SuccessResponse): unknown {
   return (message as unknown as Readonly<Record<string, unknown>>)[message.kind];
 }
@@ -315,7 +323,7 @@ export function rpcOf(kind: RequestKind): Rpc<unknown, unknown> {
   return rpcs[kind] as unknown as Rpc<unknown, unknown>;
 }
 
-/** The message of this kind around a body. */
+/** Wraps a body in a request of this kind. */
 export function requestOf(kind: RequestKind, body: unknown): ClientRequest {
   return tagged(kind, body) as unknown as ClientRequest;
 }
@@ -328,17 +336,17 @@ export function encodeRequest(request: ClientRequest): Uint8Array {
   return encodeMessage(rpcOf(request.kind).request, bodyOf(request));
 }
 
-/** Throws ProtobufError on bytes that are no such request. */
+/** Decodes a request body. Throws ProtobufError on malformed input. */
 export function decodeRequest(kind: RequestKind, bytes: Uint8Array): ClientRequest {
   return requestOf(kind, decodeMessage(rpcOf(kind).request, bytes));
 }
 
-/** Errors travel in gRPC's trailers instead. */
+/** Encodes a successful response. Errors are sent in gRPC trailers instead. */
 export function encodeResponse(response: SuccessResponse): Uint8Array {
   return encodeMessage(rpcOf(response.kind).response, bodyOf(response));
 }
 
-/** Throws ProtobufError on bytes that are no such response. */
+/** Decodes a response body. Throws ProtobufError on malformed input. */
 export function decodeResponse(kind: RequestKind, bytes: Uint8Array): SuccessResponse {
   return responseOf(kind, decodeMessage(rpcOf(kind).response, bytes));
 }

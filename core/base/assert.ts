@@ -1,11 +1,11 @@
-/** Thrown when detcd itself is wrong. Bad input from outside is answered with an error, never with this. */
+/** Signals a bug in detcd itself. Invalid external input must produce an ordinary error instead. */
 export class AssertionError extends Error {
   override readonly name: string = 'AssertionError';
 }
 
 /**
- * States a fact the program relies on. A failure is a bug in detcd, so it stops the run at once. The message is built before the
- * condition is looked at: what is called for every event throws AssertionError itself rather than put numbers into it.
+ * Throws AssertionError if `condition` is false, which stops the run. The message is evaluated even when the
+ * condition holds, so use `fail` on hot paths if the message needs interpolation.
  */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
@@ -17,14 +17,14 @@ export function assertDefined<T>(value: T | null | undefined, what: string): T {
   return value;
 }
 
-/** Marks the branch that a complete switch over a union can't reach. */
+/** Marks the default branch of an exhaustive switch. Throws AssertionError if it is reached. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${String(value)}`);
 }
 
 /**
- * Stops the run over a broken promise. For hot paths, where `assert` would build its message each time:
- * `if (broken) fail(...)`.
+ * Throws AssertionError. Use `if (broken) fail(...)` on hot paths, where `assert` would build its message on
+ * every call.
  */
 export function fail(message: string): never {
   throw new AssertionError(message);

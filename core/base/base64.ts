@@ -1,12 +1,14 @@
-/** Base64 (RFC 4648) in its two alphabets. What was not written like this is refused. */
+/**
+ * Strict base64 and base64url (RFC 4648). Decoders reject non-canonical input unless documented otherwise.
+ */
 import { type ByteString, fromBytes } from './bytes.ts';
 
 const common = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 
 interface Alphabet {
-  /** Character codes, by value. */
+  /** Maps a 6-bit value to its character code. */
   readonly letters: Uint8Array;
-  /** By character code; 64: no letter of it. */
+  /** Maps a character code to its 6-bit value, or to 64 if the character is not in the alphabet. */
   readonly values: Uint8Array;
 }
 
@@ -19,12 +21,12 @@ function alphabet(letters: string): Alphabet {
 const standard = alphabet(`${common}+/`);
 const urlSafe = alphabet(`${common}-_`);
 
-/** RFC 4648 section 5, without padding, as JWT has it. */
+/** Encodes base64url (RFC 4648 section 5) without padding, as used by JWT. */
 export function encodeBase64Url(bytes: ByteString): ByteString {
   return encode(bytes, urlSafe) as ByteString;
 }
 
-/** Null on anything that `encodeBase64Url` doesn't write: padding, other letters, bits after the last byte. */
+/** Decodes base64url. Returns null for padding, invalid characters or non-zero trailing bits. */
 export function decodeBase64Url(text: ByteString): ByteString | null {
   return decode(text, urlSafe);
 }
@@ -35,17 +37,17 @@ export function encodeBase64(bytes: ByteString): ByteString {
   return text.padEnd(Math.ceil(text.length / 4) * 4, '=') as ByteString;
 }
 
-/** Null on anything that `encodeBase64` doesn't write. */
+/** Decodes padded base64. Returns null for any input that `encodeBase64` would not produce. */
 export function decodeBase64(text: string): ByteString | null {
   return decode(withoutPadding(text), standard);
 }
 
-/** As Go reads it in JSON: line breaks are skipped, and bits after the last byte are dropped. */
+/** Decodes base64 as Go's encoding/json does: skips line breaks and ignores trailing bits. */
 export function decodeBase64Loosely(text: string): ByteString | null {
   return decode(withoutPadding(text.replace(/[\r\n]/g, '')), standard, true);
 }
 
-/** One letter if the length is wrong, which is no base64 either. */
+/** Strips the padding. If the length is not a multiple of 4, returns a string that `decode` rejects. */
 function withoutPadding(text: string): string {
   if (text.length % 4 !== 0) return '=';
   const padding = text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0;

@@ -1,8 +1,9 @@
 import { AssertionError } from './assert.ts';
 
 /**
- * Keys and values are byte strings: immutable JavaScript strings that hold one byte (0 to 255) per character. They compare
- * in byte order with `<`, work as Map keys, and take one byte per character in V8. Text enters and leaves through UTF-8.
+ * Keys and values are byte strings: immutable JavaScript strings that hold one byte (0 to 255) per character.
+ * They compare in byte order with `<`, work as Map keys, and take one byte per character in V8. Text enters
+ * and leaves through UTF-8.
  */
 declare const byteStringBrand: unique symbol;
 export type ByteString = string & { readonly [byteStringBrand]: true };
@@ -10,7 +11,7 @@ export type ByteString = string & { readonly [byteStringBrand]: true };
 export const emptyBytes = new Uint8Array(0);
 export const emptyByteString = '' as ByteString;
 
-/** Whether text and its bytes are the same string. */
+/** ASCII text is identical to its UTF-8 byte string, so it needs no conversion. */
 function isAscii(text: string): boolean {
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) >= 0x80) return false;
   return true;
@@ -39,7 +40,7 @@ function encodeCodePoint(codePoint: number): string {
   );
 }
 
-/** Decodes UTF-8 for people to read. A malformed byte becomes U+FFFD, so this is not a way back for arbitrary bytes. */
+/** Decodes UTF-8 for display. The conversion is lossy: a malformed byte becomes U+FFFD. */
 export function toText(bytes: ByteString): string {
   if (isAscii(bytes)) return bytes;
   let out = '';
@@ -69,17 +70,21 @@ function decodeCodePoint(bytes: ByteString, at: number, first: number, length: n
 }
 
 /**
- * What a terminal obeys or does not show as it stands: control characters, what turns the direction of text, separators of lines, and
- * characters that nobody sees. Joiners are kept: Persian words and many emoji are written with them.
+ * Characters that are unsafe to print to a terminal: control characters, bidirectional overrides, line
+ * separators and invisible characters. Zero-width joiners and non-joiners are allowed, because Persian and
+ * many emoji need them.
  */
 const unprintable = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** Text that others wrote, on one line and with nothing in it that a terminal obeys: `\u001b`, which JSON reads back as the same. */
+/**
+ * Makes untrusted text safe to print on one terminal line. Unsafe characters become JSON escapes such as
+ * `\u001b`.
+ */
 export function printable(text: string): string {
   return text.replace(unprintable, escapeUnits);
 }
 
-/** Each half of a character beyond U+FFFF has its own number. */
+/** Escapes each UTF-16 code unit, so a character above U+FFFF becomes two escapes. */
 function escapeUnits(character: string): string {
   return character
     .split('')
@@ -89,10 +94,13 @@ function escapeUnits(character: string): string {
 
 // String.fromCharCode takes its bytes as arguments; engines limit how many.
 const chunkBytes = 8192;
-/** Up to here eight at a time are faster: keys of 12 bytes take 50 instead of 97 ns, values of 100 bytes 290 instead of 350. */
+/**
+ * Up to this length, converting eight bytes at a time is faster: 50 instead of 97 ns for 12 bytes, and 290
+ * instead of 350 ns for 100 bytes.
+ */
 const shortBytes = 256;
 
-/** Between bytes and byte strings that are not short. */
+/** Converts between `Uint8Array` and byte strings longer than `shortBytes`. */
 export interface LongCopies {
   readonly read: (bytes: Uint8Array, start: number, end: number) => string;
   readonly write: (text: string, into: Uint8Array, at: number) => void;
@@ -114,12 +122,15 @@ export const plainCopies: LongCopies = {
 
 let longCopies = plainCopies;
 
-/** The language can only copy them byte by byte. A host that has something faster, with the same results, says so here. */
+/**
+ * Installs a faster host-specific implementation with identical results. The portable default copies byte by
+ * byte.
+ */
 export function useLongCopies(copies: LongCopies): void {
   longCopies = copies;
 }
 
-/** The bytes in [start, end). */
+/** Converts bytes[start, end) to a byte string. */
 export function fromBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): ByteString {
   if (end - start > shortBytes) return longCopies.read(bytes, start, end) as ByteString;
   let out = '';
@@ -148,7 +159,7 @@ export function toBytes(text: ByteString): Uint8Array {
   return out;
 }
 
-/** There must be room. */
+/** Writes `text` to `into` at offset `at`. The caller must ensure that it fits. */
 export function writeByteString(text: ByteString, into: Uint8Array, at: number): void {
   (text.length > shortBytes ? longCopies : plainCopies).write(text, into, at);
 }
@@ -156,7 +167,7 @@ export function writeByteString(text: ByteString, into: Uint8Array, at: number):
 /** Below this a loop is as fast as `set`, which needs a view of the bytes. */
 const copiedBySetMin = 64;
 
-/** Copies bytes[start, end) to `into` at `at`, where there must be room. */
+/** Copies bytes[start, end) to `into` at offset `at`. The caller must ensure that they fit. */
 export function copyBytes(bytes: Uint8Array, start: number, end: number, into: Uint8Array, at: number): void {
   if (end - start === bytes.length) into.set(bytes, at);
   else if (end - start >= copiedBySetMin) into.set(bytes.subarray(start, end), at);
@@ -170,7 +181,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array, length = b.length): boo
   return true;
 }
 
-/** Total order of strings by code unit; for byte strings that is byte order. `localeCompare` depends on the machine. */
+/**
+ * Total order of strings by code unit; for byte strings that is byte order. `localeCompare` depends on the
+ * machine.
+ */
 export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
@@ -179,10 +193,10 @@ export function compareNumbers(a: number, b: number): number {
   return a - b;
 }
 
-/** Up to here `sort` costs more for arrays of its own, a kilobyte a call, than for sorting. */
+/** Up to this length, `Array.sort` spends more time allocating scratch space (1 KB per call) than sorting. */
 const fewElements = 10;
 
-/** As `sort`, for a list that mostly has a few elements. */
+/** Sorts in place like `Array.sort`, but uses insertion sort for short lists. */
 export function sortFew<Each>(list: Each[], compare: (a: Each, b: Each) => number): Each[] {
   if (list.length > fewElements) return list.sort(compare);
   for (let end = 1; end < list.length; end++) {
@@ -198,7 +212,7 @@ export function sortFew<Each>(list: Each[], compare: (a: Each, b: Each) => numbe
 
 const twoTo32 = 0x1_0000_0000;
 
-/** A number from 0 to 2^53 - 1 in eight bytes, the highest first. */
+/** Encodes an integer from 0 to 2^53 - 1 as eight big-endian bytes. */
 export function bigEndian64(value: number): Uint8Array {
   const high = Math.floor(value / twoTo32);
   const low = value >>> 0;
@@ -210,13 +224,13 @@ export function bigEndian64(value: number): Uint8Array {
   return bytes;
 }
 
-/** The number that `bigEndian64` has written; 0 for no bytes, or for another count of them. */
+/** Inverse of `bigEndian64`. Returns 0 if `bytes` is undefined or not eight bytes long. */
 export function fromBigEndian64(bytes: Uint8Array | undefined): number {
   if (bytes === undefined || bytes.length !== 8) return 0;
   return Number(new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0));
 }
 
-/** A number in hexadecimal, with zeros in front of it. */
+/** Formats a number in hexadecimal, zero-padded to `digits`. */
 export function hexDigits(value: number, digits: number): string {
   return value.toString(16).padStart(digits, '0');
 }
@@ -228,7 +242,7 @@ export function toHex(bytes: ByteString): string {
   return out;
 }
 
-// Little-endian: bbolt writes its structures as they lie in memory.
+// Little-endian accessors. bbolt writes its structures in native memory layout.
 
 export function readUint16(bytes: Uint8Array, at: number): number {
   return (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
@@ -238,11 +252,14 @@ export function readUint32(bytes: Uint8Array, at: number): number {
   return (readUint16(bytes, at) | (readUint16(bytes, at + 2) << 16)) >>> 0;
 }
 
-/** A 64-bit number. Above 2^53 the low bits are lost: callers compare with a bound far below that. */
+/**
+ * Reads a uint64. Values above 2^53 lose precision, which is safe because callers reject far smaller values.
+ */
 export function readUint64(bytes: Uint8Array, at: number): number {
   const high = readUint32(bytes, at + 4);
   const low = readUint32(bytes, at);
-  // V8 takes a product for a double, and then each object that holds it has a box for it.
+  // Avoid the multiplication if possible: V8 treats its result as a double and boxes every field that holds
+  // it.
   return high === 0 ? low : high * twoTo32 + low;
 }
 

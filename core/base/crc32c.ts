@@ -1,6 +1,6 @@
 /** CRC-32C (Castagnoli, reflected polynomial 0x82f63b78), as etcd's WAL and snapshots use it. */
 
-// Slicing-by-8: eight tables, eight bytes per turn.
+// Slicing-by-8: eight tables, eight bytes per iteration.
 const slices = 8;
 const table = buildTable();
 
@@ -45,8 +45,9 @@ export function crc32c(crc: number, bytes: Uint8Array, start = 0, end = bytes.le
 }
 
 /**
- * What appending zero bits does to a checksum is linear, so one step over 2^k zero bytes is a matrix. It is kept as where each
- * of the 16 values of each of a word's eight nibbles goes: entry 16 n + v for value v of nibble n.
+ * Appending zeros is a linear operation on the CRC, so appending 2^k zero bytes is a matrix multiplication.
+ * `zeroSteps[k]` stores that matrix as a lookup table: entry 16 * n + v is the contribution of value v in
+ * nibble n.
  */
 const zeroSteps: Uint32Array[] = [];
 const nibbles = 8;
@@ -76,7 +77,7 @@ function multiplied(step: Uint32Array, word: number): number {
   return sum >>> 0;
 }
 
-/** Continues `crc` over `count` zero bytes: as `crc32c` does, in as many steps as the count has bits. */
+/** Continues `crc` over `count` zero bytes. Same result as `crc32c`, in O(log count) steps. */
 export function crc32cOfZeros(crc: number, count: number): number {
   let value = ~crc >>> 0;
   let rest = count;

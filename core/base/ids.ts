@@ -2,16 +2,16 @@ import { AssertionError } from './assert.ts';
 import type { ProtobufReader, ProtobufWriter } from './protobuf.ts';
 
 /**
- * Ids that must not be mixed up are branded: a NodeId is a number at run time and a type of its own at compile time.
- * Terms, log indexes and revisions stay plain numbers, because they are calculated with.
+ * Branded id types. A NodeId is a number at run time and a distinct type at compile time. Terms, log indexes
+ * and revisions stay plain numbers, because the code does arithmetic on them.
  */
 declare const brand: unique symbol;
 type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };
 
-/** A raft member. 0 is raft's "none". Below 2^53; 64-bit ids of foreign clusters are mapped at the wire. */
+/** A Raft node id, below 2^53. 0 means "none". `NodeIdTable` maps etcd's 64-bit ids into this range. */
 export type NodeId = Branded<number, 'NodeId'>;
 
-/** One request and its answer, unique within a client connection's lifetime. */
+/** Matches a response to its request. Unique within a client connection. */
 export type RequestId = Branded<number, 'RequestId'>;
 
 /** Raft's placeholder for "no node" (raft.None in etcd). */
@@ -28,25 +28,28 @@ export function requestId(value: number): RequestId {
   return value as RequestId;
 }
 
-// --- ids of 64 bits
+// --- 64-bit ids
 
 const localMax = Number.MAX_SAFE_INTEGER;
-/** Ids below stay what they are: what is near the top could collide with numbers given out. */
+/**
+ * Ids below this map to themselves. Higher ones could collide with the local ids allocated downward from
+ * `localMax`.
+ */
 const keptBelow = 2 ** 52;
 const keptBelowBig = BigInt(keptBelow);
 
 /**
- * Node ids on disk have 64 bits, here they are numbers below 2^53. Ids below 2^52 stay what they are. An etcd's ids (parts of a
- * hash) are mostly above: each gets the highest number that is still free, and is written back as what it was. The numbers last
- * as long as the table, so one table must serve all that a member reads and writes, and no number of it may leave the process.
+ * Maps 64-bit node ids on disk and on the wire ("foreign") to numbers below 2^53 ("local") and back.
+ *
+ * Ids below 2^52 map to themselves. etcd derives its ids from a hash, so most are larger, and each gets the
+ * highest unused local id. Local ids are valid only for one table: a member must use a single table for all
+ * reads and writes, and a local id must never leave the process.
  */
 export class NodeIdTable {
   private readonly locals = new Map<bigint, NodeId>();
   private readonly foreigns = new Map<NodeId, bigint>();
 
-  /**
-   * `bindings`: what these foreign ids shall be called here, such as 1, 2, 3 in a simulation.
-   */
+  /** `bindings` assigns fixed local ids to foreign ids, such as 1, 2 and 3 in a simulation. */
   constructor(bindings: readonly (readonly [local: NodeId, foreign: bigint])[] = []) {
     for (const [local, foreign] of bindings) {
       if (BigInt(local) === foreign) continue;
@@ -55,16 +58,19 @@ export class NodeIdTable {
     }
   }
 
-  /** The id for use in raft; null if it would have to be remembered. What strangers name is only looked up. */
+  /**
+   * Looks up the local id without allocating one, which is safe for untrusted input. Returns null if there is
+   * none.
+   */
   find(foreign: bigint): NodeId | null {
     const known = this.locals.get(foreign);
     if (known !== undefined) return known;
-    // A number that was bound to another id is given out like one that is too large.
+    // A small id cannot map to itself if that number is already bound to another foreign id.
     const isFree = foreign < keptBelowBig && !this.foreigns.has(Number(foreign) as NodeId);
     return isFree ? nodeId(Number(foreign)) : null;
   }
 
-  /** The id for use in raft, remembered from now on. */
+  /** Returns the local id, allocating one if necessary. */
   local(foreign: bigint): NodeId {
     const known = this.find(foreign);
     if (known !== null) return known;
@@ -74,7 +80,7 @@ export class NodeIdTable {
     return made;
   }
 
-  /** The id as it stands on disk: what `local` was given. */
+  /** Returns the 64-bit id. Inverse of `local`. */
   foreign(local: NodeId): bigint {
     const known = this.foreigns.get(local);
     if (known === undefined && local < keptBelow) return BigInt(local);
@@ -82,7 +88,7 @@ export class NodeIdTable {
     return known;
   }
 
-  /** The ids that did not stay what they were, in the order in which they were met. */
+  /** Returns the ids that do not map to themselves, in insertion order. */
   entries(): readonly { readonly local: NodeId; readonly foreign: bigint }[] {
     return [...this.foreigns].map(([local, foreign]) => ({ local, foreign }));
   }

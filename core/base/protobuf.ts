@@ -2,14 +2,17 @@ import { AssertionError } from './assert.ts';
 import { type ByteString, copyBytes, fromBytes, writeByteString } from './bytes.ts';
 
 /**
- * The protocol buffers wire format: tag = field << 3 | type, type 0 varint, 1 fixed64, 2 length-delimited, 5 fixed32.
- * Message codecs are written by hand on top, in field order, so that the bytes equal those of etcd's generated Go code.
+ * The protocol buffers wire format: tag = field << 3 | type, type 0 varint, 1 fixed64, 2 length-delimited, 5
+ * fixed32. Message codecs are written by hand on top, in field order, so that the bytes equal those of etcd's
+ * generated Go code.
  */
 export class ProtobufError extends Error {
   override readonly name = 'ProtobufError';
 }
 
-/** V8 keeps up to so many bytes in its own heap; more cost a call of the system's allocator. */
+/**
+ * V8 stores typed arrays up to this size on its own heap. Larger ones need a call to the system allocator.
+ */
 const initialCapacity = 64;
 
 /** Appends fields to one growing buffer. Reuse a writer with `reset()`: `finish()` copies the bytes out. */
@@ -31,7 +34,7 @@ export class ProtobufWriter {
 
   /** A bare varint. Negative numbers take ten bytes, as int64 does in protobuf. */
   rawVarint(value: number): void {
-    // Most are: tags, lengths, flags.
+    // Fast path: most varints (tags, lengths, flags) fit into one byte.
     if ((value & 0x7f) === value && this.length < this.buffer.length) this.buffer[this.length++] = value;
     else this.longVarint(value);
   }
@@ -79,11 +82,13 @@ export class ProtobufWriter {
     if (value !== 0) this.varint(field, value);
   }
 
-  /** A field of type uint64, or of type int64 (negative numbers as two's complement), that may be above 2^53. */
+  /**
+   * A field of type uint64, or of type int64 (negative numbers as two's complement), that may be above 2^53.
+   */
   uint64(field: number, value: bigint): void {
     this.rawVarint(field * 8);
     this.reserve(10);
-    // In two halves: arithmetic on bigints costs many times more.
+    // Work on two 32-bit halves, because bigint arithmetic is much slower.
     const wide = BigInt.asUintN(64, value);
     let low = Number(wide & 0xffff_ffffn);
     let high = Number(wide >> 32n);
@@ -141,7 +146,7 @@ export class ProtobufWriter {
     this.length += size;
   }
 
-  /** Its first `length` bytes are what was written, until the next write: for who copies them anyway. */
+  /** The internal buffer, without a copy. Its first `length` bytes are valid until the next write. */
   get written(): Uint8Array {
     return this.buffer;
   }
@@ -151,7 +156,7 @@ export class ProtobufWriter {
   }
 }
 
-/** The number of an enum's value, which may have come without a name. */
+/** Returns the number of an enum value. An unknown value is already a number and is returned unchanged. */
 export function enumNumber(names: readonly string[], value: string | number): number {
   return typeof value === 'number' ? value : names.indexOf(value);
 }
@@ -163,7 +168,10 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** Walks the fields of one message: `while (reader.next()) switch (reader.field) { ... default: reader.skip(); }` */
+/**
+ * Walks the fields of one message: `while (reader.next()) switch (reader.field) { ... default: reader.skip();
+ * }`
+ */
 export class ProtobufReader {
   private readonly buffer: Uint8Array;
   private at: number;
@@ -197,8 +205,10 @@ export class ProtobufReader {
   }
 
   /**
-   * One of up to four bytes; else -1, and nothing is read. Apart from longer ones: where V8 has once seen a large number it makes doubles of all, and
-   * then every object that holds a term, an index or a revision has a box for it.
+   * Reads a varint of up to four bytes. Returns -1 and consumes nothing if it is longer.
+   *
+   * This is separate from `longVarint` because once V8 sees a large number in a function, it returns doubles
+   * from it. Every term, index and revision field would then be boxed.
    */
   private shortVarint(): number {
     const { buffer, end } = this;
@@ -233,13 +243,13 @@ export class ProtobufReader {
     throw new ProtobufError(`field ${this.field}: expected wire type ${wireType}, found ${this.wireType}`);
   }
 
-  /** An unsigned integer below 2^53. */
+  /** Reads an unsigned integer. Throws ProtobufError if it is not below 2^53. */
   uint(): number {
     this.expect(0);
     return this.rawVarint();
   }
 
-  /** An int64 within 2^53 either way. */
+  /** Reads an int64. Throws ProtobufError if it is not a safe integer. */
   int(): number {
     const start = this.at;
     const value = this.smallVarint();
@@ -252,7 +262,7 @@ export class ProtobufReader {
     return Number(wide);
   }
 
-  /** A uint64; one above 2^53 becomes 2^53 - 1. */
+  /** Reads a uint64, clamped to 2^53 - 1. */
   uintClamped(): number {
     const start = this.at;
     const value = this.smallVarint();
@@ -262,7 +272,7 @@ export class ProtobufReader {
     return wide > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(wide);
   }
 
-  /** An int64; one beyond 2^53 either way becomes the nearest number within. */
+  /** Reads an int64, clamped to the safe integer range. */
   intClamped(): number {
     const start = this.at;
     const value = this.smallVarint();
@@ -273,7 +283,7 @@ export class ProtobufReader {
     return wide < BigInt(Number.MIN_SAFE_INTEGER) ? Number.MIN_SAFE_INTEGER : Number(wide);
   }
 
-  /** A varint below 2^53, -1 if it is larger; without a bigint, which costs many times more. */
+  /** Reads a varint without using slow bigints. Returns -1 if it is not below 2^53. */
   private smallVarint(): number {
     this.expect(0);
     const short = this.shortVarint();
@@ -289,7 +299,7 @@ export class ProtobufReader {
     return -1;
   }
 
-  /** An int32, cut from whatever came as Go's generated code does. */
+  /** Reads a varint and truncates it to int32, as Go's generated code does. */
   private int32(): number {
     const start = this.at;
     const value = this.smallVarint();
@@ -298,13 +308,16 @@ export class ProtobufReader {
     return Number(BigInt.asIntN(32, this.uint64()));
   }
 
-  /** A value of an enum: its name, or the number itself if there is no name for it. */
+  /** Reads an enum value. Returns its name, or its number if the value is unknown. */
   enumValue<Name extends string>(names: readonly Name[]): Name | number {
     const value = this.int32();
     return names[value] ?? value;
   }
 
-  /** The same for a repeated field: all of them if they are packed into one field, as proto3 does, else the next one. */
+  /**
+   * Reads a repeated enum field: all values if the field is packed (the proto3 default), otherwise the next
+   * value.
+   */
   enumValues<Name extends string>(names: readonly Name[]): (Name | number)[] {
     if (this.wireType === 0) return [this.enumValue(names)];
     const inner = this.message();
@@ -313,7 +326,7 @@ export class ProtobufReader {
     return values;
   }
 
-  /** All 64 bits, for ids of foreign programs. */
+  /** Reads a uint64 with full precision, such as an etcd member id. */
   uint64(): bigint {
     this.expect(0);
     let low = 0;
@@ -374,7 +387,10 @@ export class ProtobufReader {
     else throw new ProtobufError(`field ${this.field}: unknown wire type ${this.wireType}`);
   }
 
-  /** What an older protobuf had instead of nested messages: fields between two tags. */
+  /**
+   * Skips a group, proto2's deprecated form of a nested message: the fields between a start tag and an end
+   * tag.
+   */
   private skipGroup(): void {
     for (let depth = 1; depth > 0;) {
       if (!this.next()) throw new ProtobufError(`field ${this.field}: unexpected end of group`);

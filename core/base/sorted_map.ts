@@ -7,7 +7,10 @@ type Constructor = new <K, V>(entries: undefined, compare: (a: K, b: K) => numbe
 const namespace = sortedBTree as unknown as { default: Constructor | { default: Constructor } };
 const BTree = typeof namespace.default === 'function' ? namespace.default : namespace.default.default;
 
-/** A map whose iteration order is its keys' byte order, whatever the order of insertion: safe for state and digests. */
+/**
+ * A map whose iteration order is its keys' byte order, whatever the order of insertion: safe for state and
+ * digests.
+ */
 export class SortedMap<Key extends string, Value> {
   private readonly tree = new BTree<Key, Value>(undefined, compareStrings);
 
@@ -38,8 +41,8 @@ export class SortedMap<Key extends string, Value> {
   }
 
   /**
-   * Visits keys in [low, high), ascending; `high` undefined means no end. The visitor returns false to stop, and must not
-   * change the map.
+   * Visits keys in [low, high), ascending; `high` undefined means no end. The visitor returns false to stop,
+   * and must not change the map.
    */
   visit(low: Key, high: Key | undefined, visitor: (value: Value, key: Key) => boolean): void {
     const end = high ?? this.tree.maxKey();

@@ -1,11 +1,12 @@
 /**
- * The client as scripts see it. A script is a generator: it says what it wants, and goes on with the answer.
+ * The client API for scripts. A script is a generator that yields effects and is resumed with their results.
  *
  *     const put = yield* client.put(bytes('a'), bytes('1'));
- *     if (put.status === 'unknown') ...      // no answer, or one that leaves it open: it may have been written
+ *     if (put.status === 'unknown') ...      // indeterminate: the write may have been applied
  *
- * `yield*` hands out an `Effect`, which is plain data. Whoever runs the script (the scheduler of a simulation, `detcd ctl` with real
- * connections) gives the effect to a `Client` (client.ts) and resumes the script with the answer. So the same script runs in both.
+ * An `Effect` is plain data. The script's driver passes it to a `Client` (client.ts) and resumes the script
+ * with the result. The driver is the simulator's scheduler, or `detcd ctl` with real connections, so the same
+ * script runs in both.
  */
 import type { AuthenticateResponse } from '../api/auth.ts';
 import type { ErrorResponse } from '../api/errors.ts';
@@ -42,17 +43,17 @@ import type { Random } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { Event, WatchCreateRequest } from '../store/watch/messages.ts';
 
-/** What scripts and recipes can ask for. Keys and values are byte strings; `keys.ts` makes them from text. */
+/** The operations available to scripts and recipes. Keys and values are byte strings: see `keys.ts`. */
 export interface EtcdClient {
-  /** Random integers of this client, for choices and pauses of scripts. */
+  /** This client's random source, for scripts' choices and backoff. */
   readonly random: Random;
-  /** Planted bugs of the recipes that run on it. */
+  /** The injected bugs that are enabled in recipes using this client. */
   readonly bugs: BugSwitches;
 
-  /** Any request of the API. A request that may have been applied is never sent again. */
+  /** Sends any API request. A write that may have been applied is never retried. */
   call(request: ClientRequest, options?: CallOptions): Task<Outcome>;
 
-  /** One key, or with `range_end` several. */
+  /** Reads one key, or a range if `range_end` is set. */
   get(key: ByteString, options?: GetOptions): Task<Outcome<RangeResponse>>;
   range(request: RangeRequest, options?: CallOptions): Task<Outcome<RangeResponse>>;
   put(key: ByteString, value: ByteString, options?: PutOptions): Task<Outcome<PutResponse>>;
@@ -60,22 +61,28 @@ export interface EtcdClient {
   txn(request: TxnRequest, options?: CallOptions): Task<Outcome<TxnResponse>>;
   compact(revision: number, physical?: boolean): Task<Outcome<CompactionResponse>>;
 
-  /** Has the member at `endpoint` give back what its database no longer needs; it serves nothing meanwhile. No data change. */
+  /**
+   * Makes the member at `endpoint` release its database's free space. The member serves nothing meanwhile.
+   * The data is unchanged.
+   */
   defragment(endpoint: NodeId, options?: Omit<CallOptions, 'endpoint'>): Task<Outcome<DefragmentResponse>>;
 
-  /** Absent or 0: the member chooses the id. */
+  /** Grants a lease. If `id` is absent or 0, the member chooses one. */
   leaseGrant(ttlSeconds: number, id?: LeaseId): Task<Outcome<LeaseGrantResponse>>;
   leaseRevoke(id: LeaseId): Task<Outcome<LeaseRevokeResponse>>;
-  /** Renews once. */
+  /** Renews the lease once. */
   leaseKeepAlive(id: LeaseId): Task<Outcome<LeaseKeepAliveResponse>>;
   leaseTimeToLive(id: LeaseId, withKeys?: boolean): Task<Outcome<LeaseTimeToLiveResponse>>;
-  /** Renews from now on. `ttlSeconds` is what the grant answered. */
+  /** Starts renewing the lease in the background. `ttlSeconds` is the TTL from the grant response. */
   keepAlive(id: LeaseId, ttlSeconds: number): Task<LeaseKeeper>;
 
-  /** Begins a watch; a break of the connection ends nothing. */
+  /** Starts a watch. It resumes automatically after a connection failure. */
   watch(options: WatchOptions): Task<WatchHandle>;
 
-  /** Signs in: calls carry the token from now on, and it is renewed by itself when a member does not take it any more. */
+  /**
+   * Authenticates. Later calls carry the token, and the client gets a new one automatically if a member
+   * rejects it.
+   */
   authenticate(name: ByteString, password: ByteString): Task<Outcome<AuthenticateResponse>>;
   signOut(): Task;
 
@@ -85,13 +92,16 @@ export interface EtcdClient {
 }
 
 export interface CallOptions {
-  /** This member and no other; nothing is tried elsewhere. Absent: the balancer chooses. */
+  /** Send only to this member, without failover. By default the balancer chooses. */
   readonly endpoint?: NodeId;
-  /** From the call to its outcome, with all that is tried again; absent: the client's. */
+  /** Timeout for the whole call, including retries. Defaults to the client's timeout. */
   readonly timeoutMs?: number;
 }
 
-/** `serializable` asks one member for what it knows, which may be old; absent, the answer is linearizable. */
+/**
+ * Reads are linearizable by default. With `serializable`, one member serves the read locally, and it may be
+ * stale.
+ */
 export type GetOptions = Omit<RangeRequest, 'key'> & CallOptions;
 export type PutOptions = Omit<PutRequest, 'key' | 'value'> & CallOptions;
 
@@ -102,130 +112,145 @@ export interface DeleteOptions extends CallOptions {
 }
 
 /**
- * What a client knows about its request afterwards. `fail`: it certainly did not change the store and never will. `unknown`: no
- * answer, or one that leaves it open; the request may have been applied, or may still be.
+ * The outcome of a request.
+ *
+ * - `fail`: the request definitely did not change the store and never will.
+ * - `unknown`: the request may have been applied, or may still be applied later.
  */
 export type Outcome<Response = SuccessResponse> =
   | { readonly status: 'ok'; readonly response: Response }
-  /** `error` is the member's answer; null if none answered. */
+  /** `error` is the member's error response, or null if there was no response. */
   | { readonly status: 'fail'; readonly message: string; readonly error: ErrorResponse | null }
   | { readonly status: 'unknown'; readonly message: string; readonly error: ErrorResponse | null };
 
-/** With `fragment` members may split large answers; the client puts them together again. */
+/** With `fragment`, members may split large responses. The client reassembles them. */
 export interface WatchOptions extends Omit<WatchCreateRequest, 'watch_id'> {
-  /** True: the script also gets a `created` when the watch is established, once. */
+  /** If true, the script gets one `created` update when the watch is first established. */
   readonly created_notify?: boolean;
 }
 
-/** A watch: it outlives the member it began on and goes on at another, with nothing twice and nothing missed. */
+/** A watch. If its member fails, it resumes on another without missing or duplicating events. */
 export interface WatchHandle {
-  /** The next answer, or null if none came in time. Answers wait until they are asked for. */
-  next(timeoutMs: number): Task<WatchAnswer | null>;
-  /** Asks for a `progress`. It comes after all events up to now, or never. */
+  /** Returns the next update, or null on timeout. Updates are buffered until they are read. */
+  next(timeoutMs: number): Task<WatchUpdate | null>;
+  /**
+   * Requests a `progress` update. It arrives after all events up to now, but the member may ignore the
+   * request.
+   */
   progress(): Task;
   cancel(): Task;
 }
 
-/** One answer of a watch. After `compacted` and `canceled` nothing more comes: `next` then gives the same again. */
-export type WatchAnswer =
-  /** All events of each revision in it, in their order. */
+/** One update from a watch. `compacted` and `canceled` are final: `next` keeps returning them. */
+export type WatchUpdate =
+  /** Events in order. A revision is never split across updates. */
   | { readonly kind: 'events'; readonly revision: number; readonly events: readonly Event[] }
-  /** The script has got all events up to this revision (only with `progress_notify`, or after `progress`). */
+  /**
+   * All events up to this revision were delivered. Sent only with `progress_notify` or after `progress()`.
+   */
   | { readonly kind: 'progress'; readonly revision: number }
-  /** Established; without a start revision, events begin after this one (only with `created_notify`). */
+  /**
+   * The watch is established. Without a start revision, events begin after `revision`. Sent only with
+   * `created_notify`.
+   */
   | { readonly kind: 'created'; readonly revision: number }
-  /** The next events were compacted away. A new watch can begin at this revision, and may have missed some. */
+  /** The next events were compacted. A new watch can start at `compactRevision`, but may miss events. */
   | { readonly kind: 'compacted'; readonly compactRevision: number }
   | { readonly kind: 'canceled'; readonly reason: string };
 
-/** Renews a lease in the background, every third of its time to live. */
+/** Renews a lease in the background, every third of its TTL. */
 export interface LeaseKeeper {
   readonly lease: LeaseId;
   state(): Task<KeeperState>;
-  /** Waits until the lease is lost; null if it was not, in this time. */
+  /** Waits until the lease is lost or the keeper is stopped. Returns null on timeout. */
   lost(timeoutMs: number): Task<KeeperState | null>;
-  /** Renews it no more: it ends when its time is up, unless it is revoked. */
+  /** Stops renewing. The lease then expires after its TTL, unless it is revoked first. */
   stop(): Task;
 }
 
 export type KeeperState =
-  /** The lease was renewed in time. Until `untilNs` on the client's clock it can't have run out (but for the members' clocks). */
+  /**
+   * The lease is being renewed. It cannot expire before `untilNs` on the client's clock, barring clock drift.
+   */
   | { readonly kind: 'kept'; readonly untilNs: number }
-  /** `expired`: a member said that there is no such lease. `silent`: no renewal succeeded for its whole time to live. */
+  /**
+   * `expired`: a member reported that the lease does not exist. `silent`: no renewal succeeded for a whole
+   * TTL.
+   */
   | { readonly kind: 'lost'; readonly reason: 'expired' | 'silent' }
   | { readonly kind: 'stopped' };
 
 /**
- * What a script waits for, as plain data. Whoever runs the script (the scheduler of a simulation, the event loop of a real client)
- * does it and resumes the script with the answer that the comment names.
+ * An operation that a script yields, as plain data. The driver (the simulator's scheduler, or a real client's
+ * event loop) performs it and resumes the script with the result documented on each variant.
  */
 export type Effect =
-  /** Outcome<SuccessResponse> */
+  /** Result: Outcome<SuccessResponse>. */
   | { readonly kind: 'request'; readonly request: ClientRequest; readonly options: CallOptions }
-  /** undefined, after the time */
+  /** Result: undefined, after the delay. */
   | { readonly kind: 'sleep'; readonly ns: number }
-  /** The client's own clock in nanoseconds, at once. */
+  /** Result: the client's clock in nanoseconds, immediately. */
   | { readonly kind: 'now' }
-  /** Outcome<AuthenticateResponse> */
+  /** Result: Outcome<AuthenticateResponse>. */
   | { readonly kind: 'signIn'; readonly name: ByteString; readonly password: ByteString }
-  /** undefined, at once */
+  /** Result: undefined, immediately. */
   | { readonly kind: 'signOut' }
-  /** WatchId, at once */
+  /** Result: WatchId, immediately. */
   | { readonly kind: 'watch'; readonly options: WatchOptions }
-  /** WatchAnswer, or null after the time */
+  /** Result: WatchUpdate, or null on timeout. */
   | { readonly kind: 'watchNext'; readonly watch: WatchId; readonly timeoutNs: number }
-  /** undefined, at once */
+  /** Result: undefined, immediately. */
   | { readonly kind: 'watchProgress'; readonly watch: WatchId }
   | { readonly kind: 'watchCancel'; readonly watch: WatchId }
-  /** KeeperId, at once */
+  /** Result: KeeperId, immediately. */
   | { readonly kind: 'keep'; readonly lease: LeaseId; readonly ttlSeconds: number }
-  /** KeeperState, at once */
+  /** Result: KeeperState, immediately. */
   | { readonly kind: 'keeperState'; readonly keeper: KeeperId }
-  /** KeeperState as soon as the lease is lost, or null after the time */
+  /** Result: KeeperState once the lease is lost, or null on timeout. */
   | { readonly kind: 'keeperLost'; readonly keeper: KeeperId; readonly timeoutNs: number }
-  /** undefined, at once */
+  /** Result: undefined, immediately. */
   | { readonly kind: 'keeperStop'; readonly keeper: KeeperId };
 
-/** Names a watch, or a keeper of a lease, of one client. */
+/** Identifies a watch, or a lease keeper, within one client. */
 export type WatchId = number;
 export type KeeperId = number;
 
 /** A client's script, or a part of one: `const got = yield* client.get(key)`. */
 export type Task<Result = void> = Generator<Effect, Result, unknown>;
 
-/** Waits for one effect. Its answer has the type that the comment at the effect names. */
-function* perform<Answer>(effect: Effect): Task<Answer> {
-  return (yield effect) as Answer;
+/** Yields one effect and returns its result, whose type is documented on the `Effect` variant. */
+function* perform<Result>(effect: Effect): Task<Result> {
+  return (yield effect) as Result;
 }
 
-/** Milliseconds, fractions included, as the whole nanoseconds that effects take. */
+/** Converts milliseconds, which may be fractional, to the whole nanoseconds that effects use. */
 export function nanoseconds(ms: number): number {
   return Math.round(ms * nsPerMs);
 }
 
-/** A client for scripts. Its methods do nothing by themselves: they hand out effects. */
+/** Creates the client API for scripts. Its methods perform no I/O; they only yield effects. */
 export function etcdClient(random: Random, bugs: BugSwitches = noBugs): EtcdClient {
   return { random, bugs, ...callMethods, ...leaseMethods, ...otherMethods };
 }
 
-/** A call whose answer is of the request's kind. */
+/** Makes a call and narrows the response to the request's kind. */
 function* typedCall<Kind extends RequestKind>(
   kind: Kind,
   body: RequestBodies[Kind],
   options: CallOptions = {},
 ): Task<Outcome<ResponseBodies[Kind]>> {
-  // A kind and its body belong together, which TypeScript can't follow through the union.
+  // TypeScript cannot correlate `kind` with `body` through the union.
   const request = { kind, [kind]: body } as unknown as Tagged<RequestBodies>;
-  return answerOf(kind, yield* perform<Outcome>({ kind: 'request', request, options }));
+  return narrowOutcome(kind, yield* perform<Outcome>({ kind: 'request', request, options }));
 }
 
-function answerOf<Kind extends RequestKind>(kind: Kind, outcome: Outcome): Outcome<ResponseBodies[Kind]> {
+function narrowOutcome<Kind extends RequestKind>(kind: Kind, outcome: Outcome): Outcome<ResponseBodies[Kind]> {
   if (outcome.status !== 'ok') return outcome;
   const bodies = outcome.response as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>;
   return { status: 'ok', response: bodies[kind] };
 }
 
-/** Separates what belongs to the call from what belongs to the request. */
+/** Splits `options` into call options and request fields. */
 function split<Options extends CallOptions>(
   options: Options,
 ): readonly [CallOptions, Omit<Options, keyof CallOptions>] {
@@ -279,7 +304,7 @@ const otherMethods: Pick<EtcdClient, 'watch' | 'authenticate' | 'signOut' | 'sle
     return watchHandle(yield* perform<WatchId>({ kind: 'watch', options }));
   },
   *authenticate(name: ByteString, password: ByteString) {
-    return answerOf('authenticate', yield* perform<Outcome>({ kind: 'signIn', name, password }));
+    return narrowOutcome('authenticate', yield* perform<Outcome>({ kind: 'signIn', name, password }));
   },
   signOut: () => perform({ kind: 'signOut' }),
   sleep: (ms) => perform({ kind: 'sleep', ns: nanoseconds(ms) }),
@@ -289,7 +314,7 @@ const otherMethods: Pick<EtcdClient, 'watch' | 'authenticate' | 'signOut' | 'sle
 function watchHandle(watch: WatchId): WatchHandle {
   return {
     next: (timeoutMs) =>
-      perform<WatchAnswer | null>({ kind: 'watchNext', watch, timeoutNs: nanoseconds(timeoutMs) }),
+      perform<WatchUpdate | null>({ kind: 'watchNext', watch, timeoutNs: nanoseconds(timeoutMs) }),
     progress: () => perform({ kind: 'watchProgress', watch }),
     cancel: () => perform({ kind: 'watchCancel', watch }),
   };

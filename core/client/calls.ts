@@ -1,15 +1,16 @@
 /**
- * What becomes of one request: which member it goes to, when it goes to another one, and what its client knows in the end.
+ * The life cycle of one request: endpoint choice, retries and the final outcome.
  *
- * A request is sent again only where that can do no harm (clientv3: retry.go). What a member has got may be in the log, answered or not:
+ * A request is retried only when that is safe (clientv3: retry.go). A write that reached a member may be in
+ * the log, even without a response:
  *
- *     put a=1 -> m1    m1 writes it into its log and is cut off
- *                      no answer in time: `unknown`. m2 is not asked: a=1 could come a second time, over somebody else's a=2
- *     put a=1 -> m1    m1 answers that it knows no leader: the request is in no log
+ *     put a=1 -> m1    m1 appends it to its log and is partitioned
+ *                      timeout: `unknown`. A retry could apply a=1 again, over another client's a=2
+ *     put a=1 -> m1    m1 responds "no leader": the request is in no log
  *     put a=1 -> m2    ok
  *
- * Whatever changes nothing, or nothing more the second time (reads, renewals of leases, signing in), goes to the next member whenever one is
- * not available. A member may refuse a token that has run out: then the client signs in again, and all calls wait for the new token.
+ * Idempotent requests (reads, lease renewals, authentication) fail over whenever a member is unavailable. If
+ * a member rejects an expired token, the client authenticates again, and all calls wait for the new token.
  */
 import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
@@ -25,23 +26,23 @@ interface Call {
   readonly id: CallId;
   readonly request: ClientRequest;
   readonly by: Caller;
-  /** The only endpoint to ask, or null. */
+  /** The only endpoint to use, or null to let the balancer choose. */
   readonly fixed: NodeId | null;
   readonly timeoutMs: number;
   deadline: Token;
-  /** The attempt under way, or null while the call waits to be sent again. */
+  /** The attempt in flight, or null while the call waits for a retry. */
   attempt: RequestId | null;
   endpoint: NodeId | null;
   attempts: number;
-  /** An attempt may have had its effect. */
-  open: boolean;
+  /** True if an attempt may have been applied. */
+  maybeApplied: boolean;
   signIns: number;
   /** Why the last attempt failed. */
   message: string;
   error: ErrorResponse | null;
 }
 
-/** New tokens that one call may cost: users and roles could change again and again. */
+/** Maximum re-authentications per call. Repeated auth changes could otherwise cause endless retries. */
 const signInsMax = 3;
 
 /** Called at the end of each call, after the observer. */
@@ -61,7 +62,7 @@ export class Calls {
   private readonly parts: CallsParts;
   private readonly calls = new Map<CallId, Call>();
   private readonly byAttempt = new Map<RequestId, Call>();
-  /** Calls that wait for a new token, and the call that gets it. */
+  /** Calls that are waiting for a new token, and the Authenticate call that fetches it. */
   private awaitingToken: Call[] = [];
   private renewal: CallId | null = null;
   private nextCall = 1;
@@ -85,7 +86,7 @@ export class Calls {
       attempt: null,
       endpoint: null,
       attempts: 0,
-      open: false,
+      maybeApplied: false,
       signIns: 0,
       message: '',
       error: null,
@@ -112,7 +113,7 @@ export class Calls {
     ports.send(endpoint, attempt, call.request, token, call.id);
   }
 
-  // --- what comes back
+  // --- responses and timeouts
 
   onResponse(attempt: RequestId, response: ClientResponse): void {
     const call = this.take(attempt);
@@ -121,13 +122,13 @@ export class Calls {
     else this.finish(call, { status: 'ok', response });
   }
 
-  /** The endpoint could not be reached: the attempt never got to it. */
+  /** The endpoint was unreachable, so the attempt was definitely not received. */
   onRefused(attempt: RequestId): void {
     const call = this.take(attempt);
     if (call === undefined) return;
     call.message = 'connection refused';
     call.error = null;
-    this.leave(call);
+    this.failOver(call);
     if (call.fixed === null) this.sendElsewhere(call);
     else this.giveUp(call);
   }
@@ -143,20 +144,20 @@ export class Calls {
   private failed(call: Call, error: ErrorResponse): void {
     call.message = error.message;
     call.error = error;
-    if (outcomeOf(error) === 'unknown') call.open = true;
-    // Another endpoint may do better.
-    if (error.code === grpcCodes.UNAVAILABLE) this.leave(call);
+    if (outcomeOf(error) === 'unknown') call.maybeApplied = true;
+    // Fail over, because another endpoint may be available.
+    if (error.code === grpcCodes.UNAVAILABLE) this.failOver(call);
     const reaction = reactionTo(call.request, error);
     if (reaction === 'elsewhere' && call.fixed === null) this.sendElsewhere(call);
     else if (reaction === 'signIn' && this.mayRenewFor(call)) this.sendWithNewToken(call);
     else this.giveUp(call);
   }
 
-  private leave({ fixed, endpoint }: Call): void {
+  private failOver({ fixed, endpoint }: Call): void {
     if (fixed === null && endpoint !== null) this.parts.balancer.failOver(endpoint);
   }
 
-  /** At once while there may be a member that was not asked, with a pause after each quorum that would not (clientv3). */
+  /** Retries on the next endpoint. Backs off after each quorum of failed attempts, as clientv3 does. */
   private sendElsewhere(call: Call): void {
     const { balancer, timers, ports } = this.parts;
     if (call.attempts % balancer.quorum !== 0) {
@@ -177,10 +178,10 @@ export class Calls {
     if (call === undefined) return;
     if (call.attempt !== null) {
       this.byAttempt.delete(call.attempt);
-      call.open = true;
-      call.message = `no answer within ${call.timeoutMs} ms`;
+      call.maybeApplied = true;
+      call.message = `no response within ${call.timeoutMs} ms`;
       call.error = null;
-      this.leave(call);
+      this.failOver(call);
     }
     this.giveUp(call);
   }
@@ -188,7 +189,7 @@ export class Calls {
   private giveUp(call: Call): void {
     const { error } = call;
     const message = call.message === '' ? `not sent within ${call.timeoutMs} ms` : call.message;
-    const status = call.open && !isReadOnly(call.request) ? 'unknown' : 'fail';
+    const status = call.maybeApplied && !isReadOnly(call.request) ? 'unknown' : 'fail';
     this.finish(call, { status, message, error });
   }
 
@@ -201,7 +202,7 @@ export class Calls {
     onDone(call.id, call.request, call.by, outcome);
   }
 
-  // --- new tokens
+  // --- token renewal
 
   private mayRenewFor({ signIns, request }: Call): boolean {
     return signIns < signInsMax && request.kind !== 'authenticate' && this.parts.signIn.hasCredentials;
@@ -213,12 +214,12 @@ export class Calls {
     this.renewToken();
   }
 
-  /** Signs in again; everything that is to be sent meanwhile waits for the new token. */
+  /** Authenticates again. Other calls wait for the new token before they are sent. */
   renewToken(): void {
     if (this.renewal !== null) return;
     const request = this.parts.signIn.request();
     if (request === null) return;
-    // What fails at once must not find itself to be no renewal.
+    // Set this before `begin`, so that a call that fails synchronously is still recognized as the renewal.
     this.renewal = this.nextCall;
     this.begin(request, {}, { kind: 'client' });
   }
@@ -230,7 +231,7 @@ export class Calls {
     this.renewal = null;
     this.awaitingToken = [];
     for (const call of waiting) {
-      // Its time may be up.
+      // The call may have timed out meanwhile.
       if (!this.calls.has(call.id)) continue;
       if (works) this.send(call);
       else this.giveUpUnsigned(call, outcome);
@@ -246,7 +247,7 @@ export class Calls {
   }
 }
 
-/** The request can't change anything: without an answer it had no effect either. */
+/** Whether the request cannot change any state, so that a missing response is a definite failure. */
 export function isReadOnly(request: ClientRequest): boolean {
   switch (request.kind) {
     case 'range':
@@ -268,39 +269,43 @@ export function isReadOnly(request: ClientRequest): boolean {
   }
 }
 
-/** Done twice it does the same as once: a renewal, and a sign-in, whose lost token nobody will use. */
+/** Whether the request is safe to repeat. That includes Authenticate, because a lost token is never used. */
 function isRepeatable(request: ClientRequest): boolean {
   return isReadOnly(request) || request.kind === 'lease_keep_alive' || request.kind === 'authenticate';
 }
 
-/** `elsewhere`: the same request may go to another member. `signIn`: it may go again with a new token. */
-type Reaction = 'giveUp' | 'elsewhere' | 'signIn';
+/** `elsewhere`: retry on another member. `signIn`: retry with a new token. */
+type RetryAction = 'giveUp' | 'elsewhere' | 'signIn';
 
 const tokenErrors = new Set(
   [errors.invalidAuthToken, errors.authOldRevision, errors.userEmpty].map(({ message }) => message),
 );
 
 /**
- * The rule of etcd's client (clientv3, retry.go and retry_interceptor.go): only UNAVAILABLE is worth another member; requests that
- * change nothing go there in any case, all others only if the first certainly did nothing. Like etcd we do not recognise
- * duplicates, so a write with an open outcome is its caller's to judge. We know more than clientv3, which repeats
- * a write only if it had no connection: a member says `no leader` only of what is in no log.
+ * The retry policy of etcd's client (clientv3: retry.go, retry_interceptor.go). Only UNAVAILABLE causes a
+ * failover. Idempotent requests always fail over; other requests only if they were definitely not applied.
+ * Like etcd, detcd does not deduplicate, so the caller must handle an unknown outcome.
+ *
+ * clientv3 retries a write only if it had no connection. This client also retries on `no leader`, which a
+ * member returns only for requests that are in no log.
  */
-export function reactionTo(request: ClientRequest, error: ErrorResponse): Reaction {
+export function reactionTo(request: ClientRequest, error: ErrorResponse): RetryAction {
   if (tokenErrors.has(error.message)) return 'signIn';
-  // Of the cluster, not of who says it: every member would say the same.
+  // This error describes the cluster, so every member would return it.
   if (error.message === errors.unhealthy.message) return 'giveUp';
   if (error.code !== grpcCodes.UNAVAILABLE) return 'giveUp';
   return isRepeatable(request) || outcomeOf(error) === 'not-applied' ? 'elsewhere' : 'giveUp';
 }
 
 /**
- * `sticky`: the same endpoint while it answers, the next in the list after it failed. `roundRobin`: another one for each request, as
+ * `sticky`: keep an endpoint until it fails, then use the next. `roundRobin`: rotate on each request, as
  * etcd's client does since 3.4.
  */
 export type Balancing = 'sticky' | 'roundRobin';
 
-/** Which endpoint the next request goes to. The list's order is the caller's: a client per member starts each at its own. */
+/**
+ * Chooses the endpoint for each request. It goes through `endpoints` in order, beginning at index `start`.
+ */
 export class Balancer<Endpoint> {
   private readonly endpoints: readonly Endpoint[];
   private readonly balancing: Balancing;
@@ -313,7 +318,7 @@ export class Balancer<Endpoint> {
     this.position = start % endpoints.length;
   }
 
-  /** Endpoints that are enough to know what a majority of them says. */
+  /** The number of endpoints that form a majority. */
   get quorum(): number {
     return Math.floor(this.endpoints.length / 2) + 1;
   }
@@ -322,14 +327,14 @@ export class Balancer<Endpoint> {
     return this.endpoints[this.position] as Endpoint;
   }
 
-  /** The endpoint for a request that is sent now. */
+  /** Returns the endpoint for the next request. */
   pick(): Endpoint {
     const { current } = this;
     if (this.balancing === 'roundRobin') this.advance();
     return current;
   }
 
-  /** Leaves an endpoint that failed; does nothing if a later failure already moved on. */
+  /** Moves on from a failed endpoint. Does nothing if it is no longer the current one. */
   failOver(from: Endpoint): void {
     if (from === this.current) this.advance();
   }
@@ -344,7 +349,7 @@ interface Credentials {
   readonly password: ByteString;
 }
 
-/** Who the client is: the name and password that it signed in with last, and the token it got for them. */
+/** The client's most recent credentials and its current token. */
 export class SignIn {
   token: ByteString | undefined;
   private credentials: Credentials | null = null;
@@ -353,19 +358,21 @@ export class SignIn {
     return this.credentials !== null;
   }
 
-  /** The request that gets a new token for the present credentials. */
+  /** The Authenticate request for the stored credentials, or null if there are none. */
   request(): ClientRequest | null {
     return this.credentials === null ? null : { kind: 'authenticate', authenticate: this.credentials };
   }
 
-  /** A script's sign-in was answered: the client is that user from now on. */
+  /** Handles the outcome of a script's Authenticate call. On success, stores the credentials. */
   signedIn(request: ClientRequest, outcome: Outcome): void {
     if (request.kind !== 'authenticate' || !this.renewed(outcome)) return;
     const { name, password } = request.authenticate;
     this.credentials = { name, password };
   }
 
-  /** The outcome of a sign-in. True if calls can go on: there is a new token, or none is needed any more. */
+  /**
+   * Updates the token from an Authenticate outcome. Returns true if there is a new token or auth is disabled.
+   */
   renewed(outcome: Outcome): boolean {
     if (outcome.status === 'ok' && outcome.response.kind === 'authenticate') {
       this.token = outcome.response.authenticate.token;
@@ -382,28 +389,31 @@ export class SignIn {
   }
 }
 
-// --- what a client needs of the world, and who may observe it
+// --- ports and observer
 
-/** Names a call of one client: all attempts for one request. */
+/** Identifies a call within one client. A call includes all attempts for one request. */
 export type CallId = number;
-/** Names what a script waits for. */
+/** Identifies a suspended script's pending effect. */
 export type WaitId = number;
 
-/** Why a call is made: a script asked, a keeper renews its lease, or the client itself needs a new token. */
+/** The origin of a call: a script, a lease keeper, or the client's own token renewal. */
 export type Caller =
   | { readonly kind: 'script' }
   | { readonly kind: 'keeper'; readonly keeper: KeeperId }
   | { readonly kind: 'client' };
 
 /**
- * What a client needs of the world: a simulation's network, clock and randomness (sim/services/etcd), or gRPC and the machine's own
- * (cli/ctl/client.ts).
+ * The client's I/O: a simulated network, clock and random source (sim/services/etcd), or gRPC and the real
+ * ones (cli/ctl/client.ts).
  */
 export interface ClientPorts {
   readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;
-  /** For pauses only. */
+  /** Used only for retry jitter. */
   readonly random: Random;
-  /** Sends one attempt of a call; the answer comes as `onResponse(attempt, ...)`, or `onRefused(attempt)` if it never got there. */
+  /**
+   * Sends one attempt. The host then calls `onResponse(attempt, ...)`, or `onRefused(attempt)` if the
+   * endpoint was unreachable.
+   */
   send(
     to: NodeId,
     attempt: RequestId,
@@ -411,31 +421,31 @@ export interface ClientPorts {
     token: ByteString | undefined,
     call: CallId,
   ): void;
-  /** Opens a watch stream; the member may send `window` answers before the first `takeStream`. */
+  /** Opens a watch stream. The member may send `window` responses before the first `takeStream`. */
   openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId;
   sendStream(stream: StreamId, request: WatchRequest): void;
-  /** Says that `count` more answers were taken. */
+  /** Acknowledges `count` more responses, which reopens the flow control window. */
   takeStream(stream: StreamId, count: number): void;
   closeStream(stream: StreamId): void;
-  /** Resumes the script that waits. */
-  resume(wait: WaitId, answer: unknown): void;
+  /** Resumes a suspended script with the result of its effect. */
+  resume(wait: WaitId, result: unknown): void;
 }
 
-/** Is called as a client's history happens, to record it. */
+/** Callbacks for recording a client's history. */
 export interface ClientObserver {
   /** Before the first attempt is sent. */
   onInvoke(call: CallId, request: ClientRequest, by: Caller, options: CallOptions): void;
   onReturn(call: CallId, outcome: Outcome): void;
   onWatch(watch: WatchId, options: WatchOptions): void;
-  /** A watch's stream was opened again, from this revision on; 0: from now on, for nothing had been heard. */
+  /** A watch was recreated on a new stream, starting at `revision`; 0 means from now on. */
   onWatchResumed(watch: WatchId, revision: number): void;
-  /** Whole, if it came in fragments. Not called when a resumed watch is established again. */
+  /** Called with complete responses, after reassembly. Not called for the `created` of a resumed watch. */
   onWatchResponse(watch: WatchId, response: WatchResponse): void;
   onWatchCanceled(watch: WatchId): void;
 }
 
-/** What a timer is for. */
-type Due =
+/** The purpose of a timer. */
+type TimerPurpose =
   | { readonly kind: 'callDeadline'; readonly call: CallId }
   | { readonly kind: 'callRetry'; readonly call: CallId }
   | { readonly kind: 'watchWait'; readonly watch: WatchId; readonly wait: WaitId }
@@ -445,10 +455,10 @@ type Due =
   | { readonly kind: 'keeperWait'; readonly keeper: KeeperId; readonly wait: WaitId }
   | { readonly kind: 'sleep'; readonly wait: WaitId };
 
-/** A client's timers as plain data. One that was cancelled still fires, and then is for nothing. */
+/** A client's timers, as plain data. A cancelled timer still fires but is ignored. */
 export class Timers {
   private readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;
-  private readonly dues = new Map<Token, Due>();
+  private readonly dues = new Map<Token, TimerPurpose>();
   private nextToken = 1;
 
   constructor(clock: Pick<Clock, 'nowNs' | 'armTimer'>) {
@@ -459,7 +469,7 @@ export class Timers {
     return this.clock.nowNs();
   }
 
-  arm(delayNs: number, due: Due): Token {
+  arm(delayNs: number, due: TimerPurpose): Token {
     const token = this.nextToken++;
     this.dues.set(token, due);
     this.clock.armTimer(token, delayNs);
@@ -470,8 +480,8 @@ export class Timers {
     this.dues.delete(token);
   }
 
-  /** What the timer is for, or undefined if it was cancelled. */
-  take(token: Token): Due | undefined {
+  /** Removes the timer and returns its purpose, or undefined if it was cancelled. */
+  take(token: Token): TimerPurpose | undefined {
     const due = this.dues.get(token);
     this.dues.delete(token);
     return due;

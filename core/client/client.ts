@@ -1,7 +1,7 @@
 /**
- * A client of the cluster: a synchronous state machine that does what scripts ask for, any number of things at a time. Inputs are scripts'
- * effects, answers and timers; outputs leave through the ports. What takes more than a moment is done by one of three parts: calls
- * (calls.ts), watches (watches.ts) and keepers of leases (keepers.ts).
+ * An etcd client, as a synchronous state machine that runs any number of concurrent operations for scripts.
+ * Its inputs are effects, responses and timers, and its output goes through the ports. It delegates to calls
+ * (calls.ts), watches (watches.ts) and lease keepers (keepers.ts).
  */
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchResponse } from '../api/watch.ts';
@@ -27,20 +27,22 @@ import { Watches } from './watches.ts';
 
 export interface ClientOptions {
   readonly endpoints: readonly NodeId[];
-  /** Position of the endpoint to begin with. */
+  /** Index of the first endpoint to use. Default: 0. */
   readonly start?: number;
   readonly balancing?: Balancing;
-  /** How long a call may take, with all that is tried again. */
+  /** Default timeout of a call, including retries. */
   readonly timeoutMs: number;
-  /** Answers of a watch stream that may be on their way. */
+  /** Flow control window: the maximum number of unacknowledged responses on the watch stream. */
   readonly watchWindow?: number;
 }
 
-/** What became of an effect at once: its answer, or the name under which its script will be resumed. */
-export type Begun =
-  { readonly done: true; readonly answer: unknown } | { readonly done: false; readonly wait: WaitId };
+/**
+ * The result of starting an effect: its immediate result, or the id with which the script will be resumed.
+ */
+export type EffectStart =
+  { readonly done: true; readonly result: unknown } | { readonly done: false; readonly wait: WaitId };
 
-const nothing: Begun = { done: true, answer: undefined };
+const nothing: EffectStart = { done: true, result: undefined };
 
 export class Client {
   private readonly ports: ClientPorts;
@@ -50,7 +52,7 @@ export class Client {
   private readonly calls: Calls;
   private readonly watches: Watches;
   private readonly keepers: Keepers;
-  /** Who waits for a call of a script. */
+  /** Maps each script's pending call to its wait id. */
   private readonly waits = new Map<CallId, WaitId>();
   private nextWait = 1;
 
@@ -83,7 +85,7 @@ export class Client {
 
   // --- effects
 
-  begin(effect: Effect): Begun {
+  begin(effect: Effect): EffectStart {
     switch (effect.kind) {
       case 'request':
         return this.call(effect.request, effect.options);
@@ -97,20 +99,20 @@ export class Client {
         return { done: false, wait };
       }
       case 'now':
-        return { done: true, answer: this.timers.nowNs() };
+        return { done: true, result: this.timers.nowNs() };
       case 'signOut':
         this.signIn.signOut();
         return nothing;
       default:
-        return this.beginLasting(effect);
+        return this.beginWatchOrKeeper(effect);
     }
   }
 
-  private beginLasting(effect: Extract<Effect, { kind: `watch${string}` | `keep${string}` }>): Begun {
+  private beginWatchOrKeeper(effect: Extract<Effect, { kind: `watch${string}` | `keep${string}` }>): EffectStart {
     const { watches, keepers } = this;
     switch (effect.kind) {
       case 'watch':
-        return { done: true, answer: watches.begin(effect.options) };
+        return { done: true, result: watches.begin(effect.options) };
       case 'watchNext':
         return this.waitFor((wait) => watches.next(effect.watch, effect.timeoutNs, wait));
       case 'watchProgress':
@@ -120,9 +122,9 @@ export class Client {
         watches.cancel(effect.watch);
         return nothing;
       case 'keep':
-        return { done: true, answer: keepers.begin(effect.lease, effect.ttlSeconds) };
+        return { done: true, result: keepers.begin(effect.lease, effect.ttlSeconds) };
       case 'keeperState':
-        return { done: true, answer: this.keeperState(effect.keeper) };
+        return { done: true, result: this.keeperState(effect.keeper) };
       case 'keeperLost':
         return this.waitFor((wait) => keepers.lost(effect.keeper, effect.timeoutNs, wait));
       case 'keeperStop':
@@ -131,19 +133,19 @@ export class Client {
     }
   }
 
-  private waitFor(begin: (wait: WaitId) => unknown): Begun {
+  private waitFor(begin: (wait: WaitId) => unknown): EffectStart {
     const wait = this.nextWait++;
-    const answer = begin(wait);
-    return answer === null ? { done: false, wait } : { done: true, answer };
+    const result = begin(wait);
+    return result === null ? { done: false, wait } : { done: true, result };
   }
 
-  private call(request: ClientRequest, options: CallOptions): Begun {
+  private call(request: ClientRequest, options: CallOptions): EffectStart {
     const wait = this.nextWait++;
     this.waits.set(this.calls.begin(request, options, { kind: 'script' }), wait);
     return { done: false, wait };
   }
 
-  /** Until when the lease certainly lasts, as far as this client knows. */
+  /** The time on this client's clock until which the lease is known to be alive. */
   keptUntilNs(lease: LeaseId): number {
     return this.keepers.keptUntilNs(lease);
   }
@@ -152,7 +154,7 @@ export class Client {
     return this.keepers.state(keeper);
   }
 
-  /** No more renewals: leases that nobody revokes end when their time is up. */
+  /** Stops all renewals. Leases that are not revoked expire after their TTL. */
   stopKeepers(): void {
     this.keepers.stopAll();
   }
@@ -163,7 +165,7 @@ export class Client {
     this.calls.onResponse(attempt, response);
   }
 
-  /** The attempt never got to its endpoint. */
+  /** The attempt's endpoint was unreachable. */
   onRefused(attempt: RequestId): void {
     this.calls.onRefused(attempt);
   }
@@ -172,7 +174,7 @@ export class Client {
     this.watches.onResponse(stream, response);
   }
 
-  /** The member ended the stream, refused it, or the connection is lost. */
+  /** The member closed or rejected the stream, or the connection was lost. */
   onStreamClosed(stream: StreamId): void {
     this.watches.onClosed(stream);
   }

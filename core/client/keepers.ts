@@ -1,15 +1,16 @@
 /**
- * Keeps leases alive: each is renewed at once, and again a third of its time to live after every answer (etcd: clientv3, lessor).
+ * Keeps leases alive. Each lease is renewed immediately, and again a third of its TTL after each response
+ * (etcd: clientv3, lessor).
  *
- * A client can't know whether its lease is there, only until when it certainly is. It counts from when it asked, which is before any
- * member renewed the lease. With a time to live of 9 s:
+ * A client can only know a time until which its lease is certainly alive. It counts from when it sent the
+ * request, which precedes the renewal on the leader. With a TTL of 9 s:
  *
- *      0 s  asks        1 s  answer     certain until 9 s
- *      4 s  asks                        no answer: it asks again and again, and the lease is still certain until 9 s
- *      9 s  nothing                     lost (`silent`): the lease may have ended, and what was attached to it may be somebody else's
+ *      0 s  request     1 s  response   alive until 9 s
+ *      4 s  request                     no response: keeps retrying; still alive until 9 s
+ *      9 s                              lost (`silent`): the lease may have expired and its keys be gone
  *
- * The members may well keep it longer, after a change of the leader for example. Only a member that knows of no such lease makes it certain
- * that it is gone (`expired`).
+ * The cluster may keep the lease longer, for example after a leader change. The lease is certainly gone only
+ * when a member reports that it does not exist (`expired`).
  */
 import { errors } from '../api/errors.ts';
 import { assert } from '../base/assert.ts';
@@ -24,9 +25,9 @@ interface Keeper {
   readonly lease: LeaseId;
   ttlNs: number;
   state: KeeperState;
-  /** When the present renewal was begun. */
+  /** When the current renewal was requested. */
   requestedNs: number;
-  /** Without a renewal until then the lease counts as lost. */
+  /** Timer that marks the lease as lost unless a renewal succeeds first. */
   deadline: Token;
   waiting: { readonly wait: WaitId; readonly timer: Token } | null;
 }
@@ -45,7 +46,7 @@ export class Keepers {
   }
 
   begin(lease: LeaseId, ttlSeconds: number): KeeperId {
-    assert(ttlSeconds > 0, 'a lease has a time to live');
+    assert(ttlSeconds > 0, 'ttlSeconds must be positive');
     const id = this.nextId++;
     const nowNs = this.timers.nowNs();
     const ttlNs = ttlSeconds * nsPerSecond;
@@ -53,7 +54,7 @@ export class Keepers {
       id,
       lease,
       ttlNs,
-      // Nobody has answered yet that the lease is there.
+      // No renewal has confirmed the lease yet.
       state: { kind: 'kept', untilNs: nowNs },
       requestedNs: nowNs,
       deadline: this.timers.arm(ttlNs, { kind: 'keeperDeadline', keeper: id }),
@@ -68,7 +69,7 @@ export class Keepers {
     return this.keepers.get(id)?.state ?? { kind: 'stopped' };
   }
 
-  /** Until when a lease certainly lasts, as far as its keepers know; -Infinity: none of them knows. */
+  /** The time until which the lease is known to be alive, or -Infinity if no active keeper renews it. */
   keptUntilNs(lease: LeaseId): number {
     const known = [...this.keepers.values()].filter((keeper) => keeper.lease === lease);
     return known.reduce(
@@ -77,11 +78,14 @@ export class Keepers {
     );
   }
 
-  /** The state if nothing is kept any more; else null, and `wait` is resumed when that is so, or with null when the time is up. */
+  /**
+   * Returns the state if the keeper has ended. Otherwise returns null, and later resumes `wait` with the
+   * final state, or with null on timeout.
+   */
   lost(id: KeeperId, timeoutNs: number, wait: WaitId): KeeperState | null {
     const keeper = this.keepers.get(id);
     if (keeper?.state.kind !== 'kept') return this.state(id);
-    assert(keeper.waiting === null, 'one script at a time waits for a keeper');
+    assert(keeper.waiting === null, 'only one script may wait on a lease keeper at a time');
     const timer = this.timers.arm(Math.max(0, timeoutNs), { kind: 'keeperWait', keeper: id, wait });
     keeper.waiting = { wait, timer };
     return null;
@@ -120,7 +124,7 @@ export class Keepers {
     const keeper = this.keepers.get(id);
     if (keeper?.state.kind !== 'kept') return;
     if (outcome.status === 'ok' && outcome.response.kind === 'lease_keep_alive') {
-      this.answered(keeper, outcome.response.lease_keep_alive.TTL);
+      this.onRenewed(keeper, outcome.response.lease_keep_alive.TTL);
     } else if (outcome.status !== 'ok' && outcome.message === errors.leaseNotFound.message) {
       this.end(keeper, { kind: 'lost', reason: 'expired' });
     } else {
@@ -128,7 +132,7 @@ export class Keepers {
     }
   }
 
-  private answered(keeper: Keeper, ttlSeconds: number): void {
+  private onRenewed(keeper: Keeper, ttlSeconds: number): void {
     if (ttlSeconds <= 0) {
       this.end(keeper, { kind: 'lost', reason: 'expired' });
       return;

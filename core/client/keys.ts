@@ -1,13 +1,13 @@
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
 
-/** Text as the bytes of a key or value (UTF-8), and back. */
+/** `bytes` encodes a string as a UTF-8 key or value, and `text` decodes it. */
 export const bytes: (text: string) => ByteString = fromText;
 export const text: (value: ByteString) => string = toText;
 
-/** The end of a range of all keys. */
+/** The `range_end` that means unbounded. */
 export const endOfKeys = '\0' as ByteString;
 
-/** The `range_end` of all keys that begin with `prefix`: the lowest key that is above them all. */
+/** The `range_end` for a prefix: the lowest key greater than every key with that prefix. */
 export function prefixEnd(prefix: ByteString): ByteString {
   for (let length = prefix.length; length > 0; length--) {
     const last = prefix.charCodeAt(length - 1);
@@ -16,7 +16,10 @@ export function prefixEnd(prefix: ByteString): ByteString {
   return endOfKeys;
 }
 
-/** The range of all keys that begin with `prefix`, as requests and watches take it; an empty prefix means all keys. */
+/**
+ * The range of all keys that begin with `prefix`, as requests and watches take it; an empty prefix means all
+ * keys.
+ */
 export function prefixRange(prefix: ByteString): {
   readonly key: ByteString;
   readonly range_end: ByteString;

@@ -1,14 +1,16 @@
 /**
- * The watches of a client, on one stream. When the stream breaks, it is opened at another member, and each watch goes on after the last
- * revision that it has seen, so that its script sees one watch, with nothing twice and nothing missed (etcd: clientv3, watchGrpcStream):
+ * A client's watches, multiplexed on one stream. If the stream breaks, the client reopens it on another
+ * member and resumes each watch after its last revision. The script sees no missed or duplicate events (etcd:
+ * clientv3, watchGrpcStream):
  *
- *     m1  created at revision 4              asks next for 5     (no start was given: from what comes after 4)
- *     m1  events of revisions 5 and 6        asks next for 7
- *     m1  progress: 9                        asks next for 10    (nothing in 7 to 9 was this watch's)
- *     m1  a part of revision 10              asks next for 10    (a fragment; the connection breaks, and the part is dropped)
- *     m2  create, start_revision 10          all of revision 10, which the script gets once
+ *     m1  created at revision 4              resume at 5     (no start revision was given)
+ *     m1  events of revisions 5 and 6        resume at 7
+ *     m1  progress: 9                        resume at 10    (no event in 7 to 9 matched)
+ *     m1  a fragment of revision 10          resume at 10    (the connection breaks; the fragment is dropped)
+ *     m2  create, start_revision 10          all of revision 10, delivered once
  *
- * Without the progress at 9 it would ask for 7. If that was compacted, the script gets `compacted`: events may be missing.
+ * Without the progress notification, the watch would resume at 7. If 7 were compacted, the script would get
+ * `compacted` and might miss events.
  */
 import { errors } from '../api/errors.ts';
 import type { WatchResponse } from '../api/watch.ts';
@@ -18,15 +20,15 @@ import type { NodeId } from '../base/ids.ts';
 import { nsPerMs, watchReopenMaxMs, watchReopenMinMs } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import { type Event, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
-import type { WatchAnswer, WatchId, WatchOptions } from './api.ts';
+import type { WatchUpdate, WatchId, WatchOptions } from './api.ts';
 import type { Balancer, ClientObserver, ClientPorts, SignIn, Timers, WaitId } from './calls.ts';
 
 interface Stream {
   readonly id: StreamId;
   readonly endpoint: NodeId;
-  /** Answers taken since the member was last told how many. */
+  /** Number of responses received but not yet acknowledged to the member. */
   taken: number;
-  /** Watches whose creation is not answered, in the order in which it was asked for. */
+  /** Watches whose create request has no response yet, in request order. */
   readonly creating: WatchId[];
 }
 
@@ -36,9 +38,9 @@ interface WatchesParts {
   readonly timers: Timers;
   readonly balancer: Balancer<NodeId>;
   readonly signIn: SignIn;
-  /** Answers that may be on their way. */
+  /** Flow control window: the maximum number of unacknowledged responses. */
   readonly window: number;
-  /** Gets a new token; then `onRenewed`. */
+  /** Starts a token renewal, which ends with a call to `onRenewed`. */
   readonly renewToken: () => void;
 }
 
@@ -47,7 +49,7 @@ export class Watches {
   private readonly watches = new Map<WatchId, Watch>();
   private stream: Stream | null = null;
   private reopening = false;
-  /** Streams in a row that broke before anything came. */
+  /** Number of consecutive streams that broke before any response, for backoff. */
   private failures = 0;
   private nextId = 1;
 
@@ -55,7 +57,7 @@ export class Watches {
     this.parts = parts;
   }
 
-  // --- what scripts do
+  // --- operations for scripts
 
   begin(options: WatchOptions): WatchId {
     const watch = new Watch(this.nextId++, options);
@@ -66,17 +68,20 @@ export class Watches {
     return watch.id;
   }
 
-  /** The next answer if there is one; else null, and `wait` is resumed with it, or with null when the time is up. */
-  next(id: WatchId, timeoutNs: number, wait: WaitId): WatchAnswer | null {
+  /**
+   * Returns the next buffered update. If there is none, returns null and later resumes `wait` with an update,
+   * or with null on timeout.
+   */
+  next(id: WatchId, timeoutNs: number, wait: WaitId): WatchUpdate | null {
     const watch = this.watches.get(id);
     if (watch === undefined) return { kind: 'canceled', reason: 'the watch was canceled' };
-    assert(watch.waiting === null, 'one script at a time waits for a watch');
-    const answer = watch.take();
-    if (answer === null) {
+    assert(watch.waiting === null, 'only one script may wait on a watch at a time');
+    const update = watch.take();
+    if (update === null) {
       const timer = this.parts.timers.arm(Math.max(0, timeoutNs), { kind: 'watchWait', watch: id, wait });
       watch.waiting = { wait, timer };
     }
-    return answer;
+    return update;
   }
 
   onWaitTimeout(id: WatchId, wait: WaitId): void {
@@ -135,7 +140,7 @@ export class Watches {
     this.parts.ports.sendStream(stream.id, { kind: 'create', create: watch.createRequest() });
   }
 
-  /** The member ended the stream, or the connection is lost. */
+  /** The member closed the stream or the connection was lost. Reopens it with exponential backoff. */
   onClosed(id: StreamId): void {
     if (this.stream?.id !== id) return;
     this.parts.balancer.failOver(this.stream.endpoint);
@@ -157,7 +162,10 @@ export class Watches {
     if (this.stream === null && this.live().length > 0) this.open();
   }
 
-  /** There is a new token, or will be none: streams carry the one that they were opened with. */
+  /**
+   * Called when a token renewal ends. Reopens the stream if a watch was denied, because a stream keeps its
+   * original token.
+   */
   onRenewed(): void {
     if (this.stream === null || !this.live().some(({ renewedToken }) => renewedToken)) return;
     this.parts.ports.closeStream(this.stream.id);
@@ -165,7 +173,7 @@ export class Watches {
     this.open();
   }
 
-  // --- answers
+  // --- responses
 
   onResponse(id: StreamId, response: WatchResponse): void {
     const { stream } = this;
@@ -178,24 +186,27 @@ export class Watches {
     }
     if (response.created) this.onCreated(stream, response);
     else if (response.watch_id === noWatchId) this.onProgressOfAll(response);
-    else this.onAnswer(this.watches.get(response.watch_id), response);
+    else this.deliver(this.watches.get(response.watch_id), response);
   }
 
-  /** Creations are answered in their order; a refusal names no watch. */
+  /**
+   * Create responses arrive in request order. That order identifies the watch, because a rejection has no
+   * watch id.
+   */
   private onCreated(stream: Stream, response: WatchResponse): void {
     const watch = this.watches.get(stream.creating.shift() ?? noWatchId);
     if (watch === undefined || watch.ended) return;
     if (response.canceled) {
-      if (!this.triesNewToken(watch, response)) this.onAnswer(watch, response);
+      if (!this.triesNewToken(watch, response)) this.deliver(watch, response);
       return;
     }
-    assert(response.watch_id === watch.id, 'a member takes the id that its client chose');
+    assert(response.watch_id === watch.id, 'the member must use the watch id that the client chose');
     if (!watch.wasEstablished) this.parts.observer?.onWatchResponse(watch.id, response);
     watch.onCreated(response.header.revision);
     this.wake(watch);
   }
 
-  /** A member that does not know the token says only that it is not permitted (etcd 3.4). */
+  /** etcd 3.4 reports an unknown token as permission denied, so retry once with a new token. */
   private triesNewToken(watch: Watch, { cancel_reason: reason }: WatchResponse): boolean {
     const { signIn, renewToken } = this.parts;
     const denied = reason.endsWith(fromText(errors.permissionDenied.message));
@@ -205,12 +216,12 @@ export class Watches {
     return true;
   }
 
-  /** Asked for by hand, it holds for every watch that the member serves on this stream. */
+  /** The response to a progress request applies to every established watch on the stream. */
   private onProgressOfAll(response: WatchResponse): void {
-    for (const watch of this.live()) if (watch.established) this.onAnswer(watch, response);
+    for (const watch of this.live()) if (watch.established) this.deliver(watch, response);
   }
 
-  private onAnswer(watch: Watch | undefined, response: WatchResponse): void {
+  private deliver(watch: Watch | undefined, response: WatchResponse): void {
     if (watch === undefined || watch.ended) return;
     const whole = watch.assemble(response);
     if (whole === null) return;
@@ -222,35 +233,38 @@ export class Watches {
 
   private wake(watch: Watch): void {
     if (watch.waiting === null) return;
-    const answer = watch.take();
-    if (answer === null) return;
+    const update = watch.take();
+    if (update === null) return;
     const { wait, timer } = watch.waiting;
     watch.waiting = null;
     this.parts.timers.cancel(timer);
-    this.parts.ports.resume(wait, answer);
+    this.parts.ports.resume(wait, update);
   }
 }
 
-/** One watch of a script, whatever stream carries it at the time. */
+/** The state of one watch, which persists across streams. */
 class Watch {
   readonly id: WatchId;
   readonly options: WatchOptions;
-  /** A member has answered that it serves this watch, on the present stream. */
+  /** True once a member has confirmed the watch on the current stream. */
   established = false;
-  /** It was established once, on whatever stream. */
+  /** True if the watch was ever established, on any stream. */
   wasEstablished = false;
-  /** It was refused, and tried again with a new token. */
+  /** True if the watch was denied and is being retried with a new token. */
   renewedToken = false;
-  /** The script that waits for the next answer, and its timer. */
+  /** The script that is waiting for the next update, and its timeout. */
   waiting: { readonly wait: WaitId; readonly timer: Token } | null = null;
-  /** The script has all events below this revision; 0: the watch begins with whatever comes next. */
+  /**
+   * All events below this revision were received. 0 if the watch has no start revision and is not established
+   * yet.
+   */
   private nextRevision: number;
-  private readonly answers: WatchAnswer[] = [];
-  /** Events of an answer that goes on in the next. */
+  private readonly updates: WatchUpdate[] = [];
+  /** Events of a fragmented response that is not complete yet. */
   private fragments: Event[] = [];
-  /** The script has asked for progress that has not come. */
+  /** True while a progress request is outstanding. */
   private wantsProgress = false;
-  private last: WatchAnswer | null = null;
+  private last: WatchUpdate | null = null;
 
   constructor(id: WatchId, options: WatchOptions) {
     this.id = id;
@@ -262,19 +276,19 @@ class Watch {
     return this.last !== null;
   }
 
-  /** Where it goes on. */
+  /** The revision at which the watch resumes. */
   get resumesAt(): number {
     return this.nextRevision;
   }
 
-  /** What to ask a member for, so that it goes on after the last event that came. */
+  /** The create request that starts the watch, or resumes it after the last received event. */
   createRequest(): WatchCreateRequest {
     const { created_notify: _, start_revision: __, ...rest } = this.options;
     const start = this.nextRevision === 0 ? {} : { start_revision: this.nextRevision };
     return { ...rest, ...start, watch_id: this.id };
   }
 
-  /** The stream broke: what came of an unfinished answer will come again. */
+  /** The stream broke. Drops incomplete fragments, which will be resent. */
   onBreak(): void {
     this.established = false;
     this.fragments = [];
@@ -283,14 +297,15 @@ class Watch {
   onCreated(revision: number): void {
     this.established = true;
     this.renewedToken = false;
-    // Without a start the watch begins after the revision that the member had then; from there on nothing may be missed.
+    // Without a start revision, the watch starts after the member's current revision. Record it so that a
+    // resume misses nothing.
     if (this.nextRevision === 0) this.nextRevision = revision + 1;
     const first = !this.wasEstablished;
     this.wasEstablished = true;
-    if (first && this.options.created_notify === true) this.answers.push({ kind: 'created', revision });
+    if (first && this.options.created_notify === true) this.updates.push({ kind: 'created', revision });
   }
 
-  /** Puts an answer together that came in fragments; null: there is more to come. */
+  /** Reassembles a fragmented response. Returns null until the last fragment arrives. */
   assemble(response: WatchResponse): WatchResponse | null {
     if (!response.fragment && this.fragments.length === 0) return response;
     this.fragments.push(...response.events);
@@ -316,31 +331,34 @@ class Watch {
   }
 
   private onEvents(events: readonly Event[], revision: number): void {
-    // Revisions come whole, so the last one is complete.
+    // Responses never split a revision after reassembly, so the last revision is complete.
     this.nextRevision = (events.at(-1) as Event).kv.mod_revision + 1;
-    this.answers.push({ kind: 'events', revision, events });
+    this.updates.push({ kind: 'events', revision, events });
   }
 
   private onProgress(revision: number): void {
-    // A watch that begins in the future is not set back by a bookmark of today.
+    // A progress notification must not move back a watch that starts at a future revision.
     this.nextRevision = Math.max(this.nextRevision, revision + 1);
     if (this.options.progress_notify !== true && !this.wantsProgress) return;
     this.wantsProgress = false;
-    this.answers.push({ kind: 'progress', revision });
+    this.updates.push({ kind: 'progress', revision });
   }
 
   expectProgress(): void {
     this.wantsProgress = true;
   }
 
-  end(answer: WatchAnswer): void {
-    assert(!this.ended, 'a watch ends once');
-    this.last = answer;
-    this.answers.push(answer);
+  end(update: WatchUpdate): void {
+    assert(!this.ended, 'a watch must not end twice');
+    this.last = update;
+    this.updates.push(update);
   }
 
-  /** The next answer, or null if there is none yet. The last one stays. */
-  take(): WatchAnswer | null {
-    return this.answers.shift() ?? this.last;
+  /**
+   * Returns the next update, or null if there is none yet. After the watch ends, keeps returning the final
+   * update.
+   */
+  take(): WatchUpdate | null {
+    return this.updates.shift() ?? this.last;
   }
 }

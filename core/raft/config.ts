@@ -1,6 +1,6 @@
 /**
- * What a raft node is given when it starts. Every switch is off unless it is turned on, as in etcd's raft library (a member turns on
- * `checkQuorum` and `preVote`); the sizes are those of an etcd member.
+ * Configuration of a Raft node. As in etcd's raft library, every flag defaults to off (a member enables
+ * `checkQuorum` and `preVote`). The default sizes are those of an etcd member.
  */
 import { type NodeId, type NodeIdTable, noNode } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
@@ -9,57 +9,67 @@ import type { Log, Random } from '../ports.ts';
 import type { Storage } from './log.ts';
 
 /**
- * 'safe': a read is confirmed by a majority's heartbeats. 'leaseBased': a leader answers reads from its lease, which is only
- * right while clocks don't drift or pause (thesis 6.4.1).
+ * How the leader confirms a linearizable read (Raft thesis, 6.4.1):
+ *
+ * - 'safe': by heartbeat responses from a majority.
+ * - 'leaseBased': by its leader lease. This is correct only while clocks do not drift or pause.
  */
 type ReadOnlyOption = 'safe' | 'leaseBased';
 
 export interface Config {
   readonly id: NodeId;
-  /** A follower that hears nothing campaigns after a random number of ticks in [electionTicks, 2 * electionTicks - 1]. */
+  /**
+   * A follower without leader contact campaigns after a random number of ticks in [electionTicks, 2 *
+   * electionTicks - 1].
+   */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   readonly storage: Storage;
-  /** The last index that the state machine applied before a restart; nothing up to it is handed out again. Default 0. */
+  /** The last index applied before a restart. Entries up to it are not delivered again. Default 0. */
   readonly appliedIndex?: number;
-  /** The disk and the state machine are peers that answer by message; `advance` is not used. Default false. */
+  /** Drives the disk and the state machine through messages instead of `advance`. Default false. */
   readonly asyncStorageWrites?: boolean;
   /** Bytes of entries in one append; 0 sends one entry at a time. Default 1 MiB. */
   readonly messageBytesMax?: number;
-  /** Bytes of committed entries that are being applied. Default: messageBytesMax. */
+  /** Maximum bytes of committed entries being applied at a time. Default: messageBytesMax. */
   readonly committedBytesPerReadyMax?: number;
-  /** Payload bytes that a leader has appended and not applied, above which it drops proposals. Default: no limit. */
+  /** The leader drops proposals above this many payload bytes appended but not applied. Default: no limit. */
   readonly uncommittedBytesMax?: number;
-  /** Appends on their way to one follower. Default 512. */
+  /** Maximum unacknowledged appends per follower. Default 512. */
   readonly inflightMessagesMax?: number;
-  /** Their bytes; at least messageBytesMax. Default: no limit. */
+  /** Maximum bytes of unacknowledged appends per follower, at least messageBytesMax. Default: no limit. */
   readonly inflightBytesMax?: number;
-  /** A leader that hears of no majority for an election timeout steps down; followers of a live leader ignore votes. */
+  /**
+   * The leader steps down after an election timeout without contact to a majority. Followers of a live leader
+   * ignore vote requests.
+   */
   readonly checkQuorum?: boolean;
-  /** A candidate first asks whether it could win, before it raises the term (thesis 9.6). */
+  /** A node runs a pre-vote to check that it could win before it increments its term (Raft thesis, 9.6). */
   readonly preVote?: boolean;
   readonly readOnlyOption?: ReadOnlyOption;
   /** A follower drops proposals instead of passing them to its leader. */
   readonly disableProposalForwarding?: boolean;
-  /** A leader appends conf changes without checking that none is pending: for those who check elsewhere. */
+  /**
+   * The leader appends conf changes without checking for a pending one. The application must check instead.
+   */
   readonly disableConfChangeValidation?: boolean;
   /** A leader that is removed or demoted becomes a follower at once. */
   readonly stepDownOnRemoval?: boolean;
-  /** Maps the ids in conf changes. Default null: they are all below 2^53. */
+  /** Maps the 64-bit node ids in conf changes. Default null, which requires all ids to be below 2^53. */
   readonly ids?: NodeIdTable | null;
   readonly random: Random;
   readonly log: Log;
   readonly bugs?: BugSwitches;
 }
 
-/** A checked configuration in which nothing is left open. */
+/** A validated configuration with all defaults filled in. */
 export type Settings = Required<Config>;
 
 function check(condition: boolean, what: string): void {
   if (!condition) throw new RangeError(`raft config: ${what}`);
 }
 
-/** Fills in the defaults. Throws RangeError for values that can't work. */
+/** Fills in the defaults. Throws RangeError for invalid values. */
 export function resolveConfig(config: Config): Settings {
   const bytesMax = config.messageBytesMax ?? messageBytesMax;
   const settings: Settings = {

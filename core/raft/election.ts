@@ -1,26 +1,27 @@
 /**
- * Who leads: campaigns, votes, and the two orderly ways out of office (no quorum, and a transfer).
+ * Leader election: campaigns, votes, check-quorum and leadership transfer.
  *
- * Whoever hears of no leader for an election timeout asks all voters, and leads with a majority of them. Two rules keep what is
- * committed (Raft paper, 5.4.1): a vote is on disk before it is given, and nobody votes for a log that is less up to date
- * than its own. The higher last term counts, then the greater length:
+ * A node that has no leader contact for an election timeout requests votes, and becomes leader with a
+ * majority. Two rules protect committed entries (Raft paper, 5.4.1). A voter persists its vote before it
+ * responds. A voter rejects a candidate whose log is less up to date than its own, comparing the last term
+ * first and then the length:
  *
  *     index   1  2  3  4  5
- *     n1      1  1  2  2            <- term of each entry. Both others vote for this log
- *     n2      1  1  1  1  1         longer, but its last term is lower: both others refuse it
- *     n3      1  1  2               n2 votes for it, n1 refuses it
+ *     n1      1  1  2  2        <- term of each entry. n2 and n3 would vote for n1
+ *     n2      1  1  1  1  1     longer, but its last term is lower: n1 and n3 reject n2
+ *     n3      1  1  2           n2 would vote for n3, n1 rejects n3
  *
- * With pre-vote (Raft thesis, 9.6) a node asks first whether it could win, and changes nothing until it could. Three nodes in
- * term 5; their leader n1 dies:
+ * With pre-vote (Raft thesis, 9.6), a node increments its term only once it knows that it could win. For
+ * example, three nodes are in term 5 and their leader n1 crashes:
  *
- *     n2   its timeout passes      asks n3 for a pre-vote for term 6. Stays in term 5
- *     n3   has no live leader      would vote for this log: says so, changes nothing
- *     n2   two of three would      is in term 6, votes for itself, asks n3 for its vote
- *     n3   sees a later term       is in term 6, writes its vote to the disk, then gives it
- *     n2   two of three have       leads term 6 and opens it with an empty entry
+ *     n2   times out            sends n3 a pre-vote request for term 6, stays in term 5
+ *     n3   has no live leader   grants the pre-vote, changes no state
+ *     n2   has 2 of 3           enters term 6, votes for itself, sends n3 a vote request
+ *     n3   sees a higher term   enters term 6, persists its vote, then responds
+ *     n2   has 2 of 3           becomes leader of term 6 and appends an empty entry
  *
- * Had n2 only been cut off, it would have asked in vain and come back in term 5. Without the pre-vote it would come back with a
- * higher term and depose a leader that works.
+ * If n2 had merely been partitioned, its pre-votes would have failed and it would rejoin in term 5. Without
+ * pre-vote it would rejoin with a higher term and depose a healthy leader.
  */
 import { assert } from '../base/assert.ts';
 import { fromText } from '../base/bytes.ts';
@@ -58,13 +59,15 @@ import { appendAsLeader, broadcastAppend, sendAppend, sendTimeoutNow } from './r
 
 // --- the candidate
 
-/** In the context of a vote request: the leader itself wants this election, so voters need not protect its lease. */
+/**
+ * Vote request context that marks a leadership transfer. Voters then disregard the current leader's lease.
+ */
 const campaignTransfer = fromText('CampaignTransfer');
 
-/** 'transfer' skips the pre-vote: the leader asked for it, so nobody is being disturbed. */
+/** 'transfer' skips the pre-vote, because the leader itself requested the election. */
 type CampaignKind = 'preElection' | 'election' | 'transfer';
 
-/** The election timeout passed, or somebody asked for a campaign. */
+/** Starts a campaign if the node is eligible. Called on an election timeout or on request. */
 export function startCampaign(raft: Raft, kind: CampaignKind): void {
   if (raft.role.kind === 'leader') {
     logLine(raft, 'debug', 'ignoring MsgHup because already leader');
@@ -83,7 +86,7 @@ export function startCampaign(raft: Raft, kind: CampaignKind): void {
   campaign(raft, kind);
 }
 
-/** A committed conf change decides whose votes count: campaigning by an older configuration would be unsafe. */
+/** A committed conf change alters the set of voters, so campaigning before it is applied would be unsafe. */
 function hasUnappliedConfChange(log: RaftLog): boolean {
   const end = log.committed + 1;
   for (let low = log.applied + 1; low < end;) {
@@ -101,12 +104,13 @@ function campaign(raft: Raft, kind: CampaignKind): void {
   else becomeCandidate(raft);
   const type = isPreVote ? MessageType.preVote : MessageType.vote;
   const responseType = isPreVote ? MessageType.preVoteResp : MessageType.voteResp;
-  // A pre-vote asks about the term that the campaign would have.
+  // A pre-vote request carries the term that the real election would use.
   const term = isPreVote ? raft.term + 1 : raft.term;
   const context = kind === 'transfer' ? campaignTransfer : undefined;
   for (const id of jointIds(raft.config)) {
     if (id === raft.id) {
-      // The own vote counts when it is on disk, and arrives like all others.
+      // The candidate's own vote counts only once it is durable, so it is delivered as a message like the
+      // others.
       sendAfterAppend(raft, makeVoteResp(responseType, id, id, term, false));
       continue;
     }
@@ -119,8 +123,8 @@ function campaign(raft: Raft, kind: CampaignKind): void {
 // --- the voter
 
 /**
- * While its leader is alive a member neither votes nor raises its term, so that a node that comes back from a partition or was
- * removed can't depose it (Raft thesis, 4.2.3). True if the request is ignored for that.
+ * Returns true if the vote request must be ignored because this node has a live leader. This stops a removed
+ * or rejoining node from deposing the leader (Raft thesis, 4.2.3).
  */
 export function isProtectedByLease(raft: Raft, message: VoteMessage): boolean {
   const { settings } = raft;
@@ -132,8 +136,8 @@ export function isProtectedByLease(raft: Raft, message: VoteMessage): boolean {
 }
 
 /**
- * A vote request of the own term, or a pre-vote of a later one. Learners vote, too: whoever asks may know of a promotion that
- * this node has not heard of.
+ * Handles a vote request for the current term, or a pre-vote request for a later term. Learners vote too,
+ * because the candidate may know of a promotion that this node has not applied yet.
  */
 export function handleVoteRequest(raft: Raft, message: VoteMessage): void {
   const { from, term, logTerm, index } = message;
@@ -148,26 +152,28 @@ export function handleVoteRequest(raft: Raft, message: VoteMessage): void {
     return;
   }
   logVoteDecision(raft, message, 'cast');
-  // The term of the request: a pre-candidate that lags behind would drop an answer with any other.
-  sendAfterAppend(raft, makeVoteResp(answerType(message), from, raft.id, term, false));
+  // Respond with the request's term: the pre-candidate would ignore a response with this node's older term.
+  sendAfterAppend(raft, makeVoteResp(voteResponseType(message), from, raft.id, term, false));
   if (isPreVote) return;
   raft.electionElapsed = 0;
   raft.vote = from;
 }
 
-/** The answer carries the own term, from which a candidate that lags behind learns it. */
+/** Rejects a vote request. The response carries this node's term, so that a stale candidate can catch up. */
 export function refuseVote(raft: Raft, message: VoteMessage): void {
   logVoteDecision(raft, message, 'rejected');
-  sendAfterAppend(raft, makeVoteResp(answerType(message), message.from, raft.id, raft.term, true));
+  sendAfterAppend(raft, makeVoteResp(voteResponseType(message), message.from, raft.id, raft.term, true));
 }
 
-function answerType(message: VoteMessage): VoteRespMessage['type'] {
+function voteResponseType(message: VoteMessage): VoteRespMessage['type'] {
   return message.type === MessageType.vote ? MessageType.voteResp : MessageType.preVoteResp;
 }
 
 // --- the result
 
-/** Counts an answer of the own campaign; those to an earlier pre-campaign of the same term don't count. */
+/**
+ * Counts a vote response. Ignores late pre-vote responses once the real election has started, and vice versa.
+ */
 export function handleVoteResponse(raft: Raft, candidate: Candidate, message: VoteRespMessage): void {
   const isPreVote = candidate.kind === 'preCandidate';
   if (message.type !== (isPreVote ? MessageType.preVoteResp : MessageType.voteResp)) return;
@@ -180,14 +186,17 @@ export function handleVoteResponse(raft: Raft, candidate: Candidate, message: Vo
     if (isPreVote) campaign(raft, 'election');
     else lead(raft);
   } else if (result === 'lost') {
-    // An answer to a pre-vote may name the term that was asked about, which nobody has yet: the own term stays.
+    // Keep the current term. A pre-vote response may carry the proposed term, which no node has entered yet.
     becomeFollower(raft, raft.term, noNode);
   }
 }
 
 const openingEntries: readonly Entry[] = [makeEntry(0, 0)];
 
-/** Opens the term with an empty entry: committing it commits everything before it (Raft paper, section 8). */
+/**
+ * Becomes leader and appends an empty entry. Committing it commits all earlier entries (Raft paper, section
+ * 8).
+ */
 function lead(raft: Raft): void {
   const leader = becomeLeader(raft);
   const appended = appendAsLeader(raft, leader, openingEntries);
@@ -196,11 +205,11 @@ function lead(raft: Raft): void {
   broadcastAppend(raft);
 }
 
-// --- the end of a term of office
+// --- stepping down
 
 /**
- * A leader without a quorum might be on the wrong side of a partition: it makes room, and clients stop waiting for it. Whoever
- * was not heard of since the last check counts as gone.
+ * Steps down unless a quorum was active since the last check. A leader in a minority partition cannot make
+ * progress, and stepping down lets its clients fail fast.
  */
 export function checkQuorum(raft: Raft): void {
   if (!isQuorumActive(raft)) {
@@ -221,8 +230,9 @@ function isQuorumActive({ config, progress }: Raft): boolean {
 }
 
 /**
- * Leadership transfer (Raft thesis, 3.10): bring the target up to date, then let it campaign at once. Proposals are dropped
- * until then. A newer target replaces an older one. It must end within an election timeout, or it is given up.
+ * Starts a leadership transfer (Raft thesis, 3.10): brings the target up to date, then tells it to campaign.
+ * The leader drops proposals meanwhile. A new transfer replaces a pending one. A transfer is aborted after an
+ * election timeout.
  */
 export function handleTransfer(raft: Raft, leader: Leader, target: Progress): void {
   const term = `[term ${raft.term}]`;
@@ -256,7 +266,7 @@ export function handleTransfer(raft: Raft, leader: Leader, target: Progress): vo
   }
 }
 
-// --- lines for people
+// --- logging
 
 function logVoteRequest(raft: Raft, type: MessageType, to: NodeId): void {
   if (!isLogged(raft, 'info')) return;
@@ -268,7 +278,7 @@ function describeEnd({ raftLog }: Raft): string {
   return `logterm: ${lastTerm(raftLog)}, index: ${lastIndex(raftLog)}`;
 }
 
-/** The answer to a vote request, with both logs: who is more up to date is the whole reason. */
+/** Logs a vote decision with the last entry of both logs. */
 function logVoteDecision(
   raft: Raft,
   message: VoteMessage,
@@ -288,7 +298,7 @@ function logVoteReceived(raft: Raft, { type, from, reject }: VoteRespMessage): v
   logLine(raft, 'info', `received ${what} from ${hex(from)} at term ${raft.term}`);
 }
 
-/** How the voters have answered so far. Who wins is not decided here: see `jointVoteResult`. */
+/** Logs the votes received so far. `jointVoteResult` decides the outcome. */
 function logTally(raft: Raft, type: MessageType, votes: ReadonlyMap<NodeId, boolean>): void {
   if (!isLogged(raft, 'info')) return;
   let granted = 0;

@@ -1,7 +1,7 @@
 /**
- * What a node keeps: entries of the log, the hard state beside them, and the snapshot that stands for what was cut off.
+ * A node's persistent state: log entries, the hard state, and the snapshot that replaces compacted entries.
  *
- * Term and index name an entry: no two entries with the same pair differ, anywhere (log matching, Raft paper 5.3).
+ * Term and index identify an entry across the cluster (Log Matching, Raft paper 5.3).
  */
 import { emptyBytes, equalBytes, fromBytes, toText } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
@@ -17,11 +17,11 @@ export interface Entry {
   readonly term: number;
   readonly index: number;
   readonly type: EntryType;
-  /** `emptyBytes` for the entry with which a leader opens its term. */
+  /** `emptyBytes` for the no-op entry that a leader appends at the start of its term. */
   readonly data: Uint8Array;
 }
 
-/** The one place that makes entries, so that they all have one shape. */
+/** Creates an entry. Always use this, so that all entries share one V8 hidden class. */
 export function makeEntry(
   term: number,
   index: number,
@@ -32,9 +32,9 @@ export function makeEntry(
 }
 
 /**
- * What follows from an entry and nothing else, worked out once for all who have that entry: the members of a simulated cluster write
- * and apply the same ones within moments. Who has other bytes, from a damaged disk or by a bug, gets a result of its own. Results are
- * shared, so nobody may change one.
+ * Memoizes a pure function of a log entry. The members of a simulated cluster write and apply the same
+ * entries at about the same time, so they can share the work. An entry with different bytes, caused by
+ * corruption or a bug, misses the cache. Callers must not mutate the results.
  */
 export class SharedByEntry<Value> {
   private readonly derive: (entry: Entry) => Value;
@@ -57,17 +57,17 @@ export class SharedByEntry<Value> {
   }
 }
 
-/** Members that share their memory have the very same object; where messages travel as bytes, each has its own. */
+/** Entries are usually the same object. They are separate copies if messages are serialized. */
 function isSameEntry(a: Entry, b: Entry): boolean {
   if (a === b) return true;
   return a.index === b.index && a.term === b.term && a.type === b.type && equalBytes(a.data, b.data);
 }
 
-/** What a node must have on disk besides its log before it answers (Raft paper, figure 2: persistent state). */
+/** The state, besides the log, that a node must persist before it responds (Raft paper, figure 2). */
 export interface HardState {
   readonly term: number;
   readonly vote: NodeId;
-  /** Not needed for safety; it saves the node from applying late after a restart. */
+  /** Not needed for safety. It lets a restarted node apply entries without waiting for the leader. */
   readonly commit: number;
 }
 
@@ -79,14 +79,17 @@ export function isEmptyHardState(state: HardState): boolean {
 
 /** A configuration as it is stored in snapshots. Every list is sorted. */
 export interface ConfState {
-  /** Voters of the incoming configuration: the only one unless it is joint. */
+  /** Voters of the incoming configuration. These are all the voters unless the configuration is joint. */
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Not empty means joint: a majority of these must agree, too. */
+  /**
+   * Voters of the outgoing configuration. If non-empty, the configuration is joint and also needs their
+   * majority.
+   */
   readonly votersOutgoing: readonly NodeId[];
-  /** Voters of the outgoing configuration that become learners when it is left. */
+  /** Outgoing voters that become learners when the joint configuration ends. */
   readonly learnersNext: readonly NodeId[];
-  /** The leader leaves the joint configuration by itself as soon as it is applied. */
+  /** The leader proposes leaving the joint configuration as soon as it has applied it. */
   readonly autoLeave: boolean;
 }
 
@@ -120,9 +123,9 @@ export function isEmptySnapshot(snapshot: Snapshot): boolean {
 }
 
 /**
- * The data of an entry that took the place of a refused conf change. It is empty, but recognisable by its buffer, because etcd
- * writes the type of such an entry although it is the default, so that size limits count two bytes more than for other empty
- * entries.
+ * The data of the empty entry that replaces a rejected conf change. It is recognized by the size of its
+ * underlying buffer. etcd serializes the type of such an entry although it is the default, so size limits
+ * must count two more bytes than for other empty entries.
  */
 export const voidedData = new Uint8Array(new ArrayBuffer(1), 0, 0);
 
@@ -131,7 +134,9 @@ function isTypeWritten(entry: Entry): boolean {
   return entry.data.length === 0 && entry.data.buffer.byteLength === voidedData.buffer.byteLength;
 }
 
-/** Bytes of the entry in raftpb's encoding with presence, where a default type is left out: what size limits count. */
+/**
+ * The entry's encoded size in raftpb, omitting a default type field. Size limits are measured in this unit.
+ */
 function entryBytes(entry: Entry): number {
   const length = entry.data.length;
   const data = length === 0 ? 0 : 1 + varintSize(length) + length;
@@ -145,14 +150,19 @@ export function entriesBytes(entries: readonly Entry[]): number {
   return total;
 }
 
-/** Bytes of user data only. Empty entries count nothing, so that a new leader's can never be refused. */
+/**
+ * Sums the data bytes only. Empty entries count as 0, so a new leader's no-op entry never exceeds a limit.
+ */
 export function payloadBytes(entries: readonly Entry[]): number {
   let total = 0;
   for (const entry of entries) total += entry.data.length;
   return total;
 }
 
-/** Of the entries [start, end) the first that fit into `bytesMax`, but at least one, so that a large entry can't block the log. */
+/**
+ * Returns the longest prefix of entries[start, end) that fits into `bytesMax`. Always includes the first
+ * entry, so that a large entry cannot block the log.
+ */
 export function withinBytes(
   entries: readonly Entry[],
   start: number,
@@ -182,7 +192,7 @@ const escapes: Readonly<Record<number, string>> = {
   92: '\\\\',
 };
 
-/** Printable characters stand for themselves, all other bytes are escaped. */
+/** Formats bytes as a Go string literal, escaping everything but printable characters. */
 export function quoteBytes(bytes: Uint8Array): string {
   let out = '"';
   for (let at = 0; at < bytes.length;) {

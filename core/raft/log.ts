@@ -1,17 +1,18 @@
 /**
- * The whole log of a node: what is on disk, what is on its way there, and how far it is committed and applied.
+ * A node's Raft log: the stable entries, the unstable tail not yet on disk, and the commit and apply indexes.
  *
  *     index     1  2  3  4  5  6  7  8  9
  *               gone     storage  unstable
  *                        |        |  |
- *                        |        |  offsetInProgress = 8: entries 8 and 9 are yet to be handed to the disk
- *                        |        unstable.offset = 7: entry 7 is being written; all before it is on disk
- *                        firstIndex = 4: entries 1 to 3 are compacted, a snapshot covers them. The term of 3 is still known
+ *                        |        |  offsetInProgress = 8: the write of 8 and 9 has not started
+ *                        |        unstable.offset = 7: entry 7 is being written, earlier ones are on disk
+ *                        firstIndex = 4: a snapshot covers 1 to 3. The term of entry 3 is still known
  *
  *     applied = 5 <= applying = 6 <= committed = 8 <= lastIndex = 9
  *
- * What is committed never changes, and the commit index never goes back. Every entry after it may be replaced by a new leader, on
- * the disk and on its way there. The commit index may be ahead of the own disk: then others have the entries.
+ * Committed entries never change, and the commit index never decreases. A new leader may replace any later
+ * entry, stable or not. The commit index may be ahead of the local disk if a majority of other nodes has the
+ * entries.
  */
 import { assert, fail } from '../base/assert.ts';
 import type { Log } from '../ports.ts';
@@ -33,18 +34,21 @@ export interface RaftLog {
   readonly unstable: Unstable;
   /** The highest index known to be on a majority. */
   committed: number;
-  /** The highest index that the state machine was given. */
+  /** The highest index passed to the state machine. */
   applying: number;
   /** The highest index that the state machine has reported as applied. */
   applied: number;
-  /** Bound on the bytes that are being applied. */
+  /** Limit on `applyingBytes`, the size of the entries that are being applied. */
   readonly applyingBytesMax: number;
   applyingBytes: number;
-  /** No entries are handed out until some of those in application are reported. */
+  /** While true, no more entries are passed to the state machine until it reports some as applied. */
   applyingPaused: boolean;
 }
 
-/** The tail of the log (and perhaps a snapshot below it) that is not known to be on disk. entries[i] has the index offset + i. */
+/**
+ * The tail of the log (and perhaps a snapshot below it) that is not known to be on disk. entries[i] has the
+ * index offset + i.
+ */
 interface Unstable {
   /** A received snapshot that is not on disk. */
   snapshot: Snapshot | null;
@@ -57,22 +61,24 @@ interface Unstable {
 }
 
 /**
- * The stable part of the log as raft reads it; raft never writes it. The driver appends what a `Ready` hands it and compacts
- * when it likes. Entries from `firstIndex` to `lastIndex` are kept. What lies before is covered by the snapshot, of which the
- * term at `firstIndex - 1` is known.
+ * Raft's read-only view of the stable log. The driver appends the entries of each `Ready` and compacts at its
+ * own pace. Entries from `firstIndex` to `lastIndex` are available. The snapshot covers earlier ones, and the
+ * term at `firstIndex - 1` is still known.
  */
 export interface Storage {
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
   /**
-   * Entries [low, high), at least one and then as many as fit into `bytesMax` bytes of encoded size. compactedError if `low` is
-   * below `firstIndex`, unavailableError if nothing is kept at all.
+   * Returns entries [low, high), limited to `bytesMax` encoded bytes but at least one. Returns compactedError
+   * if `low` is below `firstIndex`, or unavailableError if the log is empty.
    */
   entries(low: number, high: number, bytesMax: number): readonly Entry[] | RaftError;
   /** The term of an entry in [firstIndex - 1, lastIndex], else compactedError or unavailableError. */
   term(index: number): number | RaftError;
   lastIndex(): number;
   firstIndex(): number;
-  /** The newest snapshot, or snapshotTemporarilyUnavailableError: raft then asks again. */
+  /**
+   * Returns the latest snapshot, or snapshotTemporarilyUnavailableError, in which case Raft retries later.
+   */
   snapshot(): Snapshot | RaftError;
 }
 
@@ -101,7 +107,7 @@ function makeUnstable(offset: number): Unstable {
   };
 }
 
-// --- what the log holds
+// --- reading
 
 export function firstIndex(log: RaftLog): number {
   const snapshot = log.unstable.snapshot;
@@ -117,7 +123,8 @@ export function lastIndex(log: RaftLog): number {
 export function termAt(log: RaftLog, index: number): number | RaftError {
   const unstable = unstableTerm(log.unstable, index);
   if (unstable >= 0) return unstable;
-  // The term just before the first entry is known although the entry is compacted: appends are matched against it.
+  // The term just before the first entry is known although the entry is compacted: appends are matched
+  // against it.
   if (index + 1 < firstIndex(log)) return compactedError;
   if (index > lastIndex(log)) return unavailableError;
   return log.storage.term(index);
@@ -139,15 +146,15 @@ export function matchesTerm(log: RaftLog, term: number, index: number): boolean 
   return termAt(log, index) === term;
 }
 
-/** Raft paper, 5.4.1: whose last term is higher, or whose log is longer in the same term, is at least as up to date. */
+/** Whether a log that ends at (term, index) is at least as up to date as this one (Raft paper, 5.4.1). */
 export function isUpToDate(log: RaftLog, term: number, index: number): boolean {
   const ours = lastTerm(log);
   return term > ours || (term === ours && index >= lastIndex(log));
 }
 
 /**
- * The largest index up to `index` whose term is at most `term`: above it the two logs can't match. If its term is unknown
- * (compacted) it may match, and 0 stands for the term.
+ * Returns the largest index <= `index` whose term is <= `term`. The two logs cannot match above it. A
+ * compacted index might match, so it is returned with term 0.
  */
 export function findConflictByTerm(
   log: RaftLog,
@@ -168,7 +175,9 @@ export function isEntries(result: readonly Entry[] | RaftError): result is reado
   return Array.isArray(result);
 }
 
-/** Entries from `low` to the end of the log, at least one and as many as fit; compactedError if they are gone. */
+/**
+ * Entries from `low` to the end of the log, at least one and as many as fit; compactedError if they are gone.
+ */
 export function entriesFrom(log: RaftLog, low: number, bytesMax: number): readonly Entry[] | RaftError {
   const end = lastIndex(log) + 1;
   return low >= end ? noEntries : readEntries(log, low, end, bytesMax);
@@ -197,7 +206,8 @@ export function readEntries(
   const left = bytesMax - entriesBytes(stable);
   if (left <= 0) return stable;
   const rest = withinBytes(tail, 0, high - offset, left);
-  // The one entry that is always granted may be too large here, where there is something else to return.
+  // `withinBytes` returns one entry even if it exceeds the limit. Drop it, since the result is already
+  // non-empty.
   if (rest.length === 1 && entriesBytes(rest) > left) return stable;
   return [...stable, ...rest];
 }
@@ -218,7 +228,7 @@ function unstableTerm(unstable: Unstable, index: number): number {
   return unstable.entries[index - unstable.offset]?.term ?? -1;
 }
 
-// --- entries come in
+// --- appending
 
 /** Appends after what is committed, replacing what the entries overlap. Returns the new last index. */
 export function appendToLog(log: RaftLog, entries: readonly Entry[]): number {
@@ -230,8 +240,8 @@ export function appendToLog(log: RaftLog, entries: readonly Entry[]): number {
 }
 
 /**
- * A follower's append: the entries follow (prevTerm, prevIndex). Returns the last index that now equals the leader's log, or -1
- * if the own log doesn't hold that predecessor.
+ * Appends a leader's entries, which follow (prevTerm, prevIndex). Returns the last index known to match the
+ * leader's log, or -1 if this log does not contain the previous entry.
  */
 export function maybeAppend(
   log: RaftLog,
@@ -254,7 +264,10 @@ export function maybeAppend(
   return lastNew;
 }
 
-/** Position of the first entry that the log doesn't hold: it conflicts or is new. Equal entries must stay: they may be committed. */
+/**
+ * Returns the position of the first conflicting or new entry. Matching entries must be kept, as they may be
+ * committed.
+ */
 function firstDifference(log: RaftLog, entries: readonly Entry[]): number {
   for (let i = 0; i < entries.length; i++) {
     const { term, index } = entries[i] as Entry;
@@ -273,7 +286,7 @@ function firstDifference(log: RaftLog, entries: readonly Entry[]): number {
 function appendUnstable(unstable: Unstable, entries: readonly Entry[], log: Log): void {
   const from = (entries[0] as Entry).index;
   const end = unstable.offset + unstable.entries.length;
-  if (from > end) fail(`entry ${from} would leave a gap behind ${end - 1}`);
+  if (from > end) fail(`entry ${from} would leave a gap after ${end - 1}`);
   if (from < end) truncate(unstable, from, log);
   for (const entry of entries) unstable.entries.push(entry);
 }
@@ -288,11 +301,11 @@ function truncate(unstable: Unstable, from: number, log: Log): void {
   }
   if (log.enabled('info')) log.line('info', `truncate the unstable entries before index ${from}`);
   unstable.entries.length = from - unstable.offset;
-  // What replaces entries in progress is yet to be written.
+  // Entries that replace in-progress ones must be written again.
   unstable.offsetInProgress = Math.min(unstable.offsetInProgress, from);
 }
 
-/** A received snapshot replaces the log; it holds only what is committed. */
+/** Replaces the log with a received snapshot. A snapshot contains only committed entries. */
 export function restoreLog(log: RaftLog, snapshot: Snapshot): void {
   const { index, term } = snapshot.metadata;
   if (log.log.enabled('info')) {
@@ -305,7 +318,6 @@ export function restoreLog(log: RaftLog, snapshot: Snapshot): void {
   restoreUnstable(log.unstable, snapshot);
 }
 
-/** Everything is replaced by a received snapshot. */
 function restoreUnstable(unstable: Unstable, snapshot: Snapshot): void {
   unstable.offset = snapshot.metadata.index + 1;
   unstable.offsetInProgress = unstable.offset;
@@ -321,32 +333,32 @@ function describeLog(log: RaftLog): string {
   return `${indexes}, ${offsets}, len(unstable.Entries)=${unstable.entries.length}`;
 }
 
-// --- to the disk
+// --- persisting
 
 export function hasEntriesToWrite(unstable: Unstable): boolean {
   return unstable.offsetInProgress - unstable.offset < unstable.entries.length;
 }
 
-/** Entries that were not handed to the disk yet. */
+/** Returns the entries whose write has not started. */
 export function entriesToWrite(unstable: Unstable): readonly Entry[] {
   const from = unstable.offsetInProgress - unstable.offset;
   return from >= unstable.entries.length ? noEntries : unstable.entries.slice(from);
 }
 
-/** A snapshot that was not handed to the disk yet. */
+/** Returns the pending snapshot if its write has not started. */
 export function snapshotToWrite(unstable: Unstable): Snapshot | null {
   return unstable.snapshotInProgress ? null : unstable.snapshot;
 }
 
-/** Everything was handed to the disk. */
+/** Marks all unstable entries and the pending snapshot as being written. */
 export function markInProgress(unstable: Unstable): void {
   if (unstable.entries.length > 0) unstable.offsetInProgress = unstable.offset + unstable.entries.length;
   if (unstable.snapshot !== null) unstable.snapshotInProgress = true;
 }
 
 /**
- * Entries up to (term, index) are on disk. Ignored unless that very entry is still here: a slow disk may acknowledge what a
- * newer leader has replaced meanwhile.
+ * Marks entries up to (term, index) as durable. Does nothing unless that exact entry is still in the unstable
+ * log, because a new leader may have replaced it while the write was in progress.
  */
 export function markStable(unstable: Unstable, term: number, index: number, log: Log): void {
   const found = unstableTerm(unstable, index);
@@ -377,9 +389,9 @@ export function markSnapshotStable(unstable: Unstable, index: number): void {
   unstable.snapshotInProgress = false;
 }
 
-// --- to the state machine
+// --- applying
 
-/** Commits never go back. */
+/** Advances the commit index. Never decreases it. */
 export function commitTo(log: RaftLog, index: number): void {
   if (index <= log.committed) return;
   const last = lastIndex(log);
@@ -409,21 +421,21 @@ export function entriesToApply(log: RaftLog, allowUnstable: boolean): readonly E
   return entries;
 }
 
-/** How far committed entries may be handed out: with asynchronous storage only what is on the own disk. */
+/** The highest index that may be applied. With asynchronous storage, only locally durable entries qualify. */
 function appliableUpTo(log: RaftLog, allowUnstable: boolean): number {
   return allowUnstable ? log.committed : Math.min(log.committed, log.unstable.offset - 1);
 }
 
-/** Entries up to `index` were handed out. */
+/** Records that entries up to `index` were passed to the state machine. */
 export function acceptApplying(log: RaftLog, index: number, bytes: number, allowUnstable: boolean): void {
   if (index > log.committed) fail(`applying(${index}) is out of range [committed(${log.committed})]`);
   log.applying = index;
   log.applyingBytes += bytes;
-  // If not all that was allowed was handed out, then the next entry would have passed the limit.
+  // If appliable entries remain, the next one would have exceeded the limit, so pause as well.
   log.applyingPaused = log.applyingBytes >= log.applyingBytesMax || index < appliableUpTo(log, allowUnstable);
 }
 
-/** Entries up to `index` are applied. */
+/** Records that entries up to `index` are applied. */
 export function markApplied(log: RaftLog, index: number, bytes: number): void {
   if (index > log.committed || index < log.applied) {
     const range = `[prevApplied(${log.applied}), committed(${log.committed})]`;
@@ -446,7 +458,7 @@ type RaftErrorCode =
   | 'stepLocalMessage'
   | 'stepPeerNotFound';
 
-/** A refusal is a value: callers compare it by identity, and nothing is thrown on the hot path. */
+/** An expected Raft error. It is returned rather than thrown, and callers compare it by identity. */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
@@ -457,33 +469,33 @@ export class RaftError extends Error {
   }
 }
 
-// The texts are etcd's: clients and transcripts compare them.
+// These messages match etcd's exactly, because clients and test transcripts compare them.
 
-/** The index is below that of the first entry that is kept. */
+/** The index has been compacted. */
 export const compactedError = new RaftError('compacted', 'requested index is unavailable due to compaction');
 
-/** The index is above the last entry's. */
+/** The index is beyond the last entry. */
 const unavailableError = new RaftError('unavailable', 'requested entry at index is unavailable');
 
-/** The snapshot is not newer than the one that is kept. */
+/** The snapshot is not newer than the stored one. */
 const snapOutOfDateError = new RaftError(
   'snapOutOfDate',
   'requested index is older than the existing snapshot',
 );
 
-/** The storage is still making the snapshot: raft asks again later. */
+/** The storage is still creating the snapshot. Raft retries later. */
 export const snapshotTemporarilyUnavailableError = new RaftError(
   'snapshotTemporarilyUnavailable',
   'snapshot is temporarily unavailable',
 );
 
-// --- the stable part in memory
+// --- in-memory storage
 
-/** The stable log in memory. A member keeps one beside its WAL and rebuilds it at boot; tests use it as their disk. */
+/** An in-memory `Storage`. A member rebuilds it from the WAL at startup. Tests use it in place of a disk. */
 export class MemoryStorage implements Storage {
   private hardState: HardState = emptyHardState;
   private latest: Snapshot = emptySnapshot;
-  /** log[0] stands for the last compacted entry: its term and index are known, its data is gone. */
+  /** log[0] is a dummy entry with the term and index of the last compacted entry. */
   private log: Entry[] = [makeEntry(0, 0)];
 
   initialState(): { hardState: HardState; confState: ConfState } {
@@ -525,7 +537,9 @@ export class MemoryStorage implements Storage {
     return this.latest;
   }
 
-  /** Replaces everything by the snapshot. snapOutOfDateError if the kept one is as new. */
+  /**
+   * Replaces the log with the snapshot. Returns snapOutOfDateError unless it is newer than the stored one.
+   */
   applySnapshot(snapshot: Snapshot): RaftError | null {
     if (this.latest.metadata.index >= snapshot.metadata.index) return snapOutOfDateError;
     this.latest = snapshot;
@@ -555,7 +569,9 @@ export class MemoryStorage implements Storage {
     return null;
   }
 
-  /** Appends entries with consecutive indexes; what they overlap is replaced, what is compacted is skipped. */
+  /**
+   * Appends entries with consecutive indexes; what they overlap is replaced, what is compacted is skipped.
+   */
   append(entries: readonly Entry[]): void {
     const head = entries[0];
     if (head === undefined) return;
@@ -566,7 +582,7 @@ export class MemoryStorage implements Storage {
     if (position > this.log.length) {
       fail(`missing log entry [last: ${this.lastIndex()}, append at: ${head.index}]`);
     }
-    // Setting a length costs even where it changes nothing, as it mostly does.
+    // Assigning `length` is slow even when it does not change, which is the common case.
     if (this.log.length > position) this.log.length = position;
     for (const entry of kept) this.log.push(entry);
   }

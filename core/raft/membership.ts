@@ -1,27 +1,28 @@
 /**
- * Who takes part, and how that changes.
+ * Cluster configuration and membership changes.
  *
- * Members apply a change at different times. If (1 2 3) became (3 4 5) at once, 1 and 2 could still elect a leader by the old
- * configuration while 4 and 5 elect another by the new one. So a change of more than one voter goes through a joint
- * configuration, in which a majority of both sets must agree (Raft paper, section 6):
+ * Members apply a change at different times. If (1 2 3) became (3 4 5) in one step, 1 and 2 could elect a
+ * leader under the old configuration while 4 and 5 elect another under the new one. A change of more than one
+ * voter therefore goes through a joint configuration, which needs a majority of both sets (Raft paper,
+ * section 6):
  *
- *     voters=(1 2 3)                        the leader appends a change: add 4 and 5, remove 1 and 2
- *     voters=(3 4 5)&&(1 2 3) autoleave     each member is here once it has applied it
- *     voters=(3 4 5)                        and here once it has applied an empty change, which the leader proposes by itself
+ *     voters=(1 2 3)                      the leader appends a change: add 4 and 5, remove 1 and 2
+ *     voters=(3 4 5)&&(1 2 3) autoleave   after a member applies that change
+ *     voters=(3 4 5)                      after it applies the empty change that the leader proposes next
  *
- * A change of one voter needs no such step: any majority of (1 2 3) and any of (1 2 3 4) share a member.
+ * Changing one voter needs no joint step: any majority of (1 2 3) overlaps any majority of (1 2 3 4).
  *
- * A configuration is never changed: a change makes a new one from a draft, so one that is refused leaves no trace.
+ * Configurations are immutable. A change works on a draft copy, so a rejected change has no effect.
  */
 import { compareNumbers, emptyBytes } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 import { type ConfState, emptyConfState, quoteBytes } from './entry.ts';
 import { cloneInflights, makeProgress, type Progress } from './progress.ts';
 
-/** The lists are sorted. */
+/** The voters and learners of a cluster. All lists are sorted. */
 export interface Configuration {
   readonly voters: readonly NodeId[];
-  /** Not empty: the configuration is joint. */
+  /** The outgoing voters. Non-empty exactly if the configuration is joint. */
   readonly outgoing: readonly NodeId[];
   readonly learners: readonly NodeId[];
   readonly learnersNext: readonly NodeId[];
@@ -57,7 +58,7 @@ export function toConfState(config: Configuration): ConfState {
   return { voters, learners, votersOutgoing: outgoing, learnersNext, autoLeave };
 }
 
-/** The membership that a snapshot or the storage records; nothing is known yet of how far its members are. */
+/** Builds the membership recorded in a snapshot or in storage, with fresh progress for every member. */
 export function restoreMembership(state: ConfState, limits: ProgressLimits): Membership {
   const draft = draftOf(emptyMembership, limits);
   for (const id of state.voters) draft.voters.add(id);
@@ -72,7 +73,7 @@ export function restoreMembership(state: ConfState, limits: ProgressLimits): Mem
   return finish(draft);
 }
 
-// --- what can be asked for
+// --- conf change types
 
 /** The numbers are raftpb's. */
 export const ConfChangeType = { addNode: 0, removeNode: 1, updateNode: 2, addLearnerNode: 3 } as const;
@@ -80,11 +81,11 @@ export type ConfChangeType = (typeof ConfChangeType)[keyof typeof ConfChangeType
 
 /** How a change goes through a joint configuration; raftpb's numbers. */
 export const ConfChangeTransition = {
-  /** Simple if one change allows it, else joint and left by itself. */
+  /** Uses a simple change if possible, otherwise behaves like `jointImplicit`. */
   auto: 0,
-  /** Always joint, left by itself. */
+  /** Always enters a joint configuration and leaves it automatically. */
   jointImplicit: 1,
-  /** Always joint, left only by an empty change that somebody proposes. */
+  /** Always enters a joint configuration. The application leaves it by proposing an empty change. */
   jointExplicit: 2,
 } as const;
 export type ConfChangeTransition = (typeof ConfChangeTransition)[keyof typeof ConfChangeTransition];
@@ -94,7 +95,7 @@ export interface ConfChangeSingle {
   readonly nodeId: NodeId;
 }
 
-/** The first form: one change, never joint. `id` and `context` mean something to the application only. */
+/** A V1 conf change: a single change, never joint. Raft does not interpret `id` and `context`. */
 export interface ConfChange {
   readonly id: number;
   readonly type: ConfChangeType;
@@ -115,7 +116,8 @@ export function makeConfChange(
   context: Uint8Array = emptyBytes,
   id = 0,
 ): ConfChange {
-  // `id` may be wide and comes last: V8 gives objects that begin alike one hidden class, and nodes' ids would become doubles.
+  // `id` can be a double, so it comes last. V8 shares hidden classes between objects with the same leading
+  // fields, and putting it first would turn node ids elsewhere into doubles.
   return { type, nodeId, context, id };
 }
 
@@ -131,7 +133,7 @@ export function isV2(change: ConfChange | ConfChangeV2): change is ConfChangeV2 
   return 'changes' in change;
 }
 
-/** The second form can express all of the first. */
+/** Converts a conf change to the V2 form. */
 export function asV2(change: ConfChange | ConfChangeV2): ConfChangeV2 {
   if (isV2(change)) return change;
   return makeConfChangeV2(
@@ -141,7 +143,7 @@ export function asV2(change: ConfChange | ConfChangeV2): ConfChangeV2 {
   );
 }
 
-/** An empty change asks to leave the joint configuration. */
+/** An empty change means "leave the joint configuration". */
 export function leavesJoint(change: ConfChangeV2): boolean {
   return change.changes.length === 0;
 }
@@ -149,8 +151,8 @@ export function leavesJoint(change: ConfChangeV2): boolean {
 type JointEntry = 'simple' | 'autoLeave' | 'explicitLeave';
 
 /**
- * Whether a change with content goes through a joint configuration. More than one change is always joint, although two learners
- * could be added simply: whether that is safe would depend on the configuration it meets.
+ * Decides whether a non-empty change uses a joint configuration. Multiple changes always do, even adding two
+ * learners, because whether a simple change is safe depends on the configuration it is applied to.
  */
 export function jointEntry(change: ConfChangeV2): JointEntry {
   if (change.transition === ConfChangeTransition.jointExplicit) return 'explicitLeave';
@@ -160,12 +162,15 @@ export function jointEntry(change: ConfChangeV2): JointEntry {
   return 'simple';
 }
 
-// --- how it is made
+// --- applying changes
 
-/** A changed membership, or why the change is not allowed. */
+/** The new membership, or an error message if the change is invalid. */
 export type ChangeResult = Membership | string;
 
-/** One change outside of a joint configuration. Old and new majorities overlap only if at most one voter changes. */
+/**
+ * One change outside of a joint configuration. Old and new majorities overlap only if at most one voter
+ * changes.
+ */
 export function changeSimply(
   current: Membership,
   limits: ProgressLimits,
@@ -181,7 +186,10 @@ export function changeSimply(
   return checked(draft);
 }
 
-/** The present voters become the outgoing half; the changes make the incoming one. */
+/**
+ * Enters a joint configuration. The current voters become the outgoing set, and `changes` produce the
+ * incoming set.
+ */
 export function enterJoint(
   current: Membership,
   limits: ProgressLimits,
@@ -198,7 +206,10 @@ export function enterJoint(
   return checked(draft);
 }
 
-/** Drops the outgoing half: its voters that are not in the incoming one are learners now, or gone. */
+/**
+ * Leaves a joint configuration. Outgoing voters that are not in the incoming set become learners or are
+ * removed.
+ */
 export function leaveJoint(current: Membership, limits: ProgressLimits): ChangeResult {
   if (!isJoint(current.config)) return "can't leave a non-joint config";
   const draft = draftOf(current, limits);
@@ -222,11 +233,11 @@ function symmetricDifference(before: readonly NodeId[], after: ReadonlySet<NodeI
 }
 
 function checked(draft: Draft): ChangeResult {
-  return violation(draft) ?? finish(draft);
+  return findViolation(draft) ?? finish(draft);
 }
 
-/** The rules that every membership keeps; the first that is broken, in words, or null. */
-function violation(draft: Draft): string | null {
+/** Checks the membership invariants. Returns a message for the first violation, or null. */
+function findViolation(draft: Draft): string | null {
   const { voters, outgoing, learners, learnersNext, progress } = draft;
   for (const ids of [voters, outgoing, learners, learnersNext]) {
     for (const id of ids) if (!progress.has(id)) return `no progress for ${id}`;
@@ -249,7 +260,7 @@ function violation(draft: Draft): string | null {
 
 // --- the draft
 
-/** What a new member's progress starts from. */
+/** Initial values for a new member's `Progress`. */
 export interface ProgressLimits {
   readonly lastIndex: number;
   readonly inflightMessagesMax: number;
@@ -267,7 +278,7 @@ interface Draft {
   readonly limits: ProgressLimits;
 }
 
-/** A copy: a change that fails half-way leaves no trace. */
+/** Copies the membership, so that a change that fails halfway has no effect. */
 function draftOf(membership: Membership, limits: ProgressLimits): Draft {
   const { config, progress } = membership;
   const copies = new Map<NodeId, Progress>();
@@ -301,7 +312,7 @@ function finish(draft: Draft): Membership {
   return { config: isEmpty ? emptyConfiguration : config, progress };
 }
 
-/** Applies the changes in order to the incoming half. Node 0 is ignored; it stands for a change that was voided. */
+/** Applies the changes in order to the incoming set. Node id 0 marks a canceled change and is skipped. */
 function applyChanges(draft: Draft, changes: readonly ConfChangeSingle[]): void {
   for (const { type, nodeId } of changes) {
     if (nodeId === 0) continue;
@@ -321,8 +332,8 @@ function makeVoter(draft: Draft, id: NodeId): void {
 }
 
 /**
- * A voter of the outgoing half can't become a learner at once, since it still votes there: it waits in learnersNext until the
- * joint configuration is left.
+ * Makes a node a learner. An outgoing voter still votes, so it waits in `learnersNext` until the joint
+ * configuration ends.
  */
 function makeLearner(draft: Draft, id: NodeId): void {
   const progress = draft.progress.get(id);
@@ -352,12 +363,12 @@ function addProgress(draft: Draft, id: NodeId, isLearner: boolean): void {
   const { lastIndex, inflightMessagesMax, inflightBytesMax } = draft.limits;
   const next = Math.max(lastIndex, 1);
   const progress = makeProgress(id, next, isLearner, inflightMessagesMax, inflightBytesMax);
-  // A new member counts as alive, or the leader might step down before it had a chance to answer.
+  // Treat a new member as active, or check-quorum might depose the leader before the member can respond.
   progress.recentActive = true;
   draft.progress.set(id, progress);
 }
 
-// --- for people
+// --- formatting
 
 function list(ids: readonly NodeId[]): string {
   return `(${ids.join(' ')})`;

@@ -1,8 +1,9 @@
 /**
- * The messages of raft: between nodes, from a node to itself, and, with asynchronous storage, to its own disk and state machine.
+ * Raft messages: between nodes, local to a node, and (with asynchronous storage) to its disk and state
+ * machine.
  *
- * A message never changes after it was made: it may be delivered twice, late, or to a node that shares its memory. Each variant
- * has exactly the fields that it needs, and one function that makes it.
+ * Messages are immutable, because one object may be delivered twice, late, or to a node in the same process.
+ * Each variant has only the fields it needs and one constructor function.
  */
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
@@ -42,7 +43,7 @@ export function messageTypeName(type: MessageType): string {
   return messageTypeNames[type];
 }
 
-/** Targets that are no nodes: the own disk and the own state machine (asynchronous storage writes). */
+/** Pseudo node ids of the local disk and state machine, used with asynchronous storage writes. */
 export const localAppendThread = -1 as NodeId;
 export const localApplyThread = -2 as NodeId;
 
@@ -53,11 +54,11 @@ export function isLocalTarget(id: NodeId): boolean {
 interface Addressed {
   readonly to: NodeId;
   readonly from: NodeId;
-  /** 0 in messages that belong to no term: proposals, reads, and most of what a node tells itself. */
+  /** 0 for messages without a term: proposals, reads and most local messages. */
   readonly term: number;
 }
 
-/** Messages that say nothing but their type. */
+/** Messages without a payload. */
 interface PlainMessage extends Addressed {
   readonly type:
     | typeof MessageType.hup
@@ -115,7 +116,7 @@ export interface SnapMessage extends Addressed {
 export interface HeartbeatMessage extends Addressed {
   readonly type: typeof MessageType.heartbeat;
   readonly commit: number;
-  /** Names the newest pending read, empty if there is none. */
+  /** Identifies the newest pending read. Empty if there is none. */
   readonly context: ByteString;
 }
 
@@ -140,7 +141,10 @@ interface ReadIndexRespMessage extends Addressed {
   readonly context: ByteString;
 }
 
-/** For the own disk: write the state (if the term is not 0), the entries and the snapshot, sync, then send `responses`. */
+/**
+ * Asks the local disk to write the hard state (if the term is not 0), entries and snapshot, sync, then send
+ * `responses`.
+ */
 export interface StorageAppendMessage extends Addressed {
   readonly type: typeof MessageType.storageAppend;
   readonly vote: NodeId;
@@ -157,7 +161,7 @@ export interface StorageAppendRespMessage extends Addressed {
   readonly snapshot: Snapshot | null;
 }
 
-/** For the own state machine: apply the entries, then send `responses`. */
+/** Asks the local state machine to apply the entries, then send `responses`. */
 export interface StorageApplyMessage extends Addressed {
   readonly type: typeof MessageType.storageApply;
   readonly entries: readonly Entry[];
@@ -222,12 +226,12 @@ export function isLocalType(type: MessageType): boolean {
   return isLocal[type] as boolean;
 }
 
-/** True if the type answers a request of this node, so that its sender must be known. */
+/** True if the type is a response, whose sender must be in the configuration. */
 export function isResponseType(type: MessageType): boolean {
   return isResponse[type] as boolean;
 }
 
-// --- one function per variant: its fields always come in the same order, so the step functions meet few hidden classes
+// --- constructors. A fixed field order per variant keeps the number of V8 hidden classes small.
 
 export function makePlain(type: PlainMessage['type'], to: NodeId, from: NodeId, term: number): PlainMessage {
   return { type, to, from, term };
@@ -336,7 +340,7 @@ export function makeReadIndexResp(
   return { type: MessageType.readIndexResp, to, from, term, index, context };
 }
 
-/** A message for the own disk. Term, vote and commit are 0 when the hard state did not change. */
+/** Creates a MsgStorageAppend. Term, vote and commit are 0 if the hard state did not change. */
 export function makeStorageAppend(
   from: NodeId,
   state: HardState,
@@ -357,7 +361,10 @@ export function makeStorageAppend(
   };
 }
 
-/** The disk's answer: everything up to this entry is stable; index 0 if there was none. `term`: the node's when the write began. */
+/**
+ * Creates the disk's acknowledgement that the log is stable up to (logTerm, index). `index` is 0 if there
+ * were no entries. `term` is the node's term when the write began.
+ */
 export function makeStorageAppendResp(
   to: NodeId,
   term: number,
@@ -384,12 +391,15 @@ export function makeStorageApply(
   return { type: MessageType.storageApply, to: localApplyThread, from, term: 0, entries, responses };
 }
 
-/** The state machine's answer. It belongs to no term: what is committed stays committed. */
+/**
+ * Creates the state machine's acknowledgement. It has no term, because committed entries are valid in every
+ * term.
+ */
 export function makeStorageApplyResp(to: NodeId, entries: readonly Entry[]): StorageApplyRespMessage {
   return { type: MessageType.storageApplyResp, to, from: localApplyThread, term: 0, entries };
 }
 
-// --- the fields of any message, for printing, the wire and the trace. What a variant lacks reads as 0, empty or null
+// --- field accessors for any message. A field that the variant lacks reads as 0, empty or null.
 
 const noEntries: readonly Entry[] = [];
 const noMessages: readonly Message[] = [];
@@ -432,7 +442,10 @@ export function messageCommit(message: Message): number {
   }
 }
 
-/** Log entries. The context of a read travels on the wire as an entry, but it is none: see `messageContext`. */
+/**
+ * Returns the log entries. A read's context is encoded as an entry on the wire, but `messageContext` returns
+ * it.
+ */
 export function messageEntries(message: Message): readonly Entry[] {
   switch (message.type) {
     case MessageType.prop:

@@ -1,13 +1,13 @@
 /**
- * One raft node, driven from outside. Nothing happens between the calls, and no call waits:
+ * A Raft node, driven entirely by its caller. It does nothing between calls, and no call blocks:
  *
- *     node.tick()                        for each unit of time that has passed
- *     node.step(message)                 for each message from a peer
- *     node.propose(data)                 for each request of a client
+ *     node.tick()                      on every clock tick
+ *     node.step(message)               for each message from a peer
+ *     node.propose(data)               for each client request
  *     while (node.hasReady()) {
- *       const ready = node.ready();      what is to be written, sent and applied, and what waits for what: see `Ready`
- *       ...                              do it
- *       node.advance();                  it is done
+ *       const ready = node.ready();    what to persist, send and apply: see `Ready`
+ *       ...                            do that work
+ *       node.advance();                report that it is done
  *     }
  */
 import { assert } from '../base/assert.ts';
@@ -49,16 +49,16 @@ import {
   stepLocalMessageError,
   stepPeerNotFoundError,
 } from './raft.ts';
-import { applyConfChange, type Handover, hasReady, makeHandover, type Ready, takeReady } from './ready.ts';
+import { applyConfChange, type ReadyTracker, hasReady, makeReadyTracker, type Ready, takeReady } from './ready.ts';
 import { step, tick } from './step.ts';
 import { encodeConfChange, encodeConfChangeV2 } from './wire.ts';
 
 export class RawNode {
-  /** The node's whole state: plain data besides the ports in `settings`. */
+  /** The node's entire state. It is plain data except for the ports in `settings`. */
   readonly raft: Raft;
-  private readonly handover: Handover;
+  private readonly tracker: ReadyTracker;
 
-  /** Restores the node from its storage. Throws RangeError for a configuration that can't work. */
+  /** Restores the node from its storage. Throws RangeError for an invalid configuration. */
   constructor(config: Config) {
     this.raft = makeRaft(config);
     const own = this.raft.progress.get(this.raft.id);
@@ -66,7 +66,7 @@ export class RawNode {
     logConfiguration(this.raft);
     becomeFollower(this.raft, this.raft.term, noNode);
     logStart(this.raft);
-    this.handover = makeHandover(this.raft);
+    this.tracker = makeReadyTracker(this.raft);
   }
 
   get id(): NodeId {
@@ -77,7 +77,7 @@ export class RawNode {
     return this.raft.term;
   }
 
-  /** 0 if it has voted for nobody in its term. */
+  /** The candidate this node voted for in the current term, or 0. */
   get vote(): NodeId {
     return this.raft.vote;
   }
@@ -86,12 +86,12 @@ export class RawNode {
     return this.raft.role.kind;
   }
 
-  /** 0 if unknown. */
+  /** The current leader, or 0 if unknown. */
   get leader(): NodeId {
     return leaderOf(this.raft);
   }
 
-  /** To whom this leader hands over; 0: to nobody. */
+  /** The target of the leadership transfer in progress, or 0. */
   get transferee(): NodeId {
     const { role } = this.raft;
     return role.kind === 'leader' ? role.transferee : noNode;
@@ -117,22 +117,25 @@ export class RawNode {
     return statusOf(this.raft);
   }
 
-  /** One tick of the node's clock has passed. */
+  /** Advances the node's logical clock by one tick. */
   tick(): void {
     tick(this.raft);
   }
 
-  /** Campaigns now, whatever the timer says. */
+  /** Starts a campaign without waiting for the election timeout. */
   campaign(): void {
     step(this.raft, makePlain(MessageType.hup, noNode, noNode, 0));
   }
 
-  /** Proposes an entry; a follower passes it to its leader. No error does not mean that it will be committed. */
+  /**
+   * Proposes an entry. A follower forwards it to the leader. A null result does not guarantee that it will
+   * commit.
+   */
   propose(data: Uint8Array): RaftError | null {
     return step(this.raft, makeProp(noNode, this.raft.id, [makeEntry(0, 0, EntryType.normal, data)]));
   }
 
-  /** Proposes a conf change. The leader voids it if another one is pending: it then passes as an empty entry. */
+  /** Proposes a conf change. If another one is pending, the leader replaces it with an empty entry. */
   proposeConfChange(change: ConfChange | ConfChangeV2): RaftError | null {
     const { ids } = this.raft.settings;
     const entry = isV2(change)
@@ -146,7 +149,7 @@ export class RawNode {
     return applyConfChange(this.raft, change);
   }
 
-  /** Takes a message from a peer, or from the own disk and state machine with asynchronous storage. */
+  /** Processes a message from a peer or, with asynchronous storage, from the local disk or state machine. */
   step(message: Message): RaftError | null {
     const { type, from } = message;
     const isFromPeer = !isLocalTarget(from);
@@ -156,69 +159,74 @@ export class RawNode {
   }
 
   hasReady(): boolean {
-    return hasReady(this.raft, this.handover);
+    return hasReady(this.raft, this.tracker);
   }
 
   /**
-   * Hands over what is to be done. With synchronous storage the next one may be taken only after `advance`; with asynchronous
-   * storage at any time.
+   * Returns the pending work. With synchronous storage, call `advance` before calling this again. With
+   * asynchronous storage it can be called at any time.
    */
   ready(): Ready {
-    assert(this.handover.stepsOnAdvance.length === 0, 'the last Ready was not followed by advance');
-    return takeReady(this.raft, this.handover);
+    assert(this.tracker.stepsOnAdvance.length === 0, 'the last Ready was not followed by advance');
+    return takeReady(this.raft, this.tracker);
   }
 
-  /** The last Ready is done: written, synced, applied and sent. Synchronous storage only. */
+  /** Reports that the last Ready has been written, synced, applied and sent. Synchronous storage only. */
   advance(): void {
     assert(!this.raft.settings.asyncStorageWrites, 'advance is not used with asynchronous storage');
-    const steps = this.handover.stepsOnAdvance;
+    const steps = this.tracker.stepsOnAdvance;
     if (steps.length === 0) return;
-    this.handover.stepsOnAdvance = [];
+    this.tracker.stepsOnAdvance = [];
     for (const message of steps) step(this.raft, message);
   }
 
-  /** Asks for a linearizable read. The answer comes as a read state with this context, or never: then ask again. */
+  /**
+   * Requests a linearizable read. A later Ready has a `ReadState` with this context. The request can be lost,
+   * so the caller must retry.
+   */
   readIndex(context: ByteString): void {
     step(this.raft, makeReadIndex(noNode, noNode, context));
   }
 
-  /** Asks the leader to hand over to `id`. */
+  /** Asks the leader to transfer leadership to `id`. */
   transferLeader(id: NodeId): void {
     step(this.raft, makePlain(MessageType.transferLeader, noNode, id, 0));
   }
 
-  /** The application knows that the leader is gone: vote for others before the timeout passes. */
+  /**
+   * Reports that the leader is known to be down, so this node may grant votes before its election timeout.
+   */
   forgetLeader(): void {
     step(this.raft, makePlain(MessageType.forgetLeader, noNode, noNode, 0));
   }
 
-  /** The last message to a peer could not be delivered. */
+  /** Reports that the last message to a peer could not be delivered. */
   reportUnreachable(id: NodeId): void {
     step(this.raft, makePlain(MessageType.unreachable, noNode, id, 0));
   }
 
-  /** How the sending of a snapshot ended. */
+  /** Reports the outcome of sending a snapshot to a peer. */
   reportSnapshot(id: NodeId, outcome: 'finish' | 'failure'): void {
     step(this.raft, makeSnapStatus(id, outcome === 'failure'));
   }
 
   /** Starts a new cluster on an empty storage; see `bootstrap`. */
   bootstrap(peers: readonly Peer[]): void {
-    // Whatever hard state there is counts as not written, so that the first Ready asks to write it.
-    this.handover.hardState = emptyHardState;
+    // Reset the last reported hard state, so that the first Ready includes it.
+    this.tracker.hardState = emptyHardState;
     bootstrap(this.raft, peers);
   }
 }
 
 interface Peer {
   readonly id: NodeId;
-  /** Travels in the conf change that adds the peer: the member's name and addresses. */
+  /** Stored in the conf change that adds the peer. Holds the member's name and addresses. */
   readonly context?: Uint8Array;
 }
 
 /**
- * Starts a new cluster on an empty storage: every member begins with the same log, one conf change per peer, already committed.
- * Throws if the log is not empty.
+ * Starts a new cluster on an empty storage: every member begins with the same log, one conf change per peer,
+ * already committed. Throws if the log is not empty.
  */
 function bootstrap(raft: Raft, peers: readonly Peer[]): void {
   assert(peers.length > 0, 'must provide at least one peer to Bootstrap');
@@ -232,7 +240,7 @@ function bootstrap(raft: Raft, peers: readonly Peer[]): void {
   );
   appendToLog(raft.raftLog, entries);
   raft.raftLog.committed = entries.length;
-  // Take effect now, so that the node may campaign at once; applying them again later changes nothing.
+  // Apply the changes now, so that the node can campaign immediately. Applying them again later is a no-op.
   for (const change of changes) applyConfChange(raft, change);
 }
 
@@ -245,13 +253,13 @@ function logStart(raft: Raft): void {
   raft.settings.log.line('info', `newRaft ${hex(raft.id)} [peers: [${peers.join(',')}], ${state}]`);
 }
 
-/** A node as it is now, for people and checkers. */
+/** A point-in-time copy of a node's state, for display and for checkers. */
 export interface Status {
   readonly id: NodeId;
   readonly term: number;
   readonly vote: NodeId;
   readonly role: RoleName;
-  /** 0 if unknown. */
+  /** The current leader, or 0 if unknown. */
   readonly leader: NodeId;
   /** 0 outside of a leadership transfer. */
   readonly transferee: NodeId;
@@ -259,7 +267,7 @@ export interface Status {
   readonly appliedIndex: number;
   readonly lastIndex: number;
   readonly config: Configuration;
-  /** Ascending by id; empty unless the node leads. Copies. */
+  /** A copy of each member's progress, sorted by id. Empty unless the node is the leader. */
   readonly progress: readonly Progress[];
 }
 

@@ -1,19 +1,19 @@
 /**
- * What the leader knows of each member's log, and what it may send next.
+ * The leader's replication progress and flow control for each member.
  *
- * `match` is proven: the member holds the leader's entries up to there. It never falls within a term, and only it counts for
- * commits. `next` is a guess at what to send next, always above `match`. A wrong guess is refused, and costs a round trip (see
- * `handleRejection` in replication.ts).
+ * The member's log is known to match the leader's up to `match`. It never decreases within a term, and
+ * commits are based on it alone. `next` is an optimistic guess at the next index to send, and next > match
+ * always holds. A wrong guess costs a round trip (see `handleRejection` in replication.ts).
  *
- *     probe       Nobody knows where the logs agree. One append at a time; it waits for the answer
- *     replicate   They agree at `match`. A window of appends is under way, `next` runs ahead of the answers
- *     snapshot    The entry at `next` is compacted. A snapshot was sent; nothing more until the member has caught up
+ *     probe       The match point is unknown. The leader sends one append and waits for the response.
+ *     replicate   The logs match at `match`. The leader pipelines a window of appends.
+ *     snapshot    The entry at `next` is compacted. The leader has sent a snapshot and sends no appends.
  *
- *     probe -> replicate       an append was acknowledged
- *     replicate -> probe       an append was refused or could not be delivered: `next` goes back to match + 1
- *     any -> snapshot          the next entry is gone
- *     snapshot -> probe        the snapshot was delivered or lost
- *     snapshot -> replicate    the member acknowledged an index from which the leader's log can go on
+ *     probe -> replicate      an append was acknowledged
+ *     replicate -> probe      an append was rejected or undeliverable: `next` resets to match + 1
+ *     any -> snapshot         the next entry is compacted
+ *     snapshot -> probe       the snapshot was delivered or lost
+ *     snapshot -> replicate   the member acknowledged an index from which the leader's log continues
  */
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/ids.ts';
@@ -28,11 +28,11 @@ export interface Progress {
   /** The highest commit index that was sent in a message that is consistent with the log below `next`. */
   sentCommit: number;
   state: ProgressState;
-  /** In state snapshot: the index of the snapshot on its way, else 0. */
+  /** The index of the snapshot being sent in state 'snapshot', otherwise 0. */
   pendingSnapshot: number;
-  /** Heard of since the last check of the quorum. */
+  /** Whether the member has responded since the last quorum check. */
   recentActive: boolean;
-  /** No appends until the follower answers a probe or a heartbeat. */
+  /** While true, the leader sends no appends until the follower responds to a probe or a heartbeat. */
   flowPaused: boolean;
   inflights: Inflights;
   isLearner: boolean;
@@ -61,7 +61,7 @@ export function makeProgress(
   };
 }
 
-/** Back to what a new leader knows of a member: nothing, except of itself. */
+/** Resets the progress for a new leader's term. */
 export function resetProgress(progress: Progress, match: number, next: number): void {
   enterState(progress, 'probe');
   progress.match = match;
@@ -70,9 +70,12 @@ export function resetProgress(progress: Progress, match: number, next: number): 
   progress.recentActive = false;
 }
 
-// --- its states
+// --- state transitions
 
-/** Probes from the entry after the last match, or after the snapshot that was sent: it has arrived, or the probe will be refused. */
+/**
+ * Enters state 'probe', starting after `match` or after the pending snapshot. If the snapshot did not arrive,
+ * the follower rejects the probe.
+ */
 export function becomeProbe(progress: Progress): void {
   const pending = progress.state === 'snapshot' ? progress.pendingSnapshot : 0;
   enterState(progress, 'probe');
@@ -103,7 +106,7 @@ function capSentCommit(progress: Progress): void {
   progress.sentCommit = Math.min(progress.sentCommit, progress.next - 1);
 }
 
-// --- what is sent and answered
+// --- sends and responses
 
 export function isPaused(progress: Progress): boolean {
   return progress.state === 'snapshot' || progress.flowPaused;
@@ -116,20 +119,20 @@ export function sentEntries(progress: Progress, count: number, bytes: number): v
       progress.next += count;
       addInflight(progress.inflights, progress.next - 1, bytes);
     }
-    // An append that fills the window, or is sent beyond it, acts as a probe: wait for an answer.
+    // Once the window is full, pause until the follower responds.
     progress.flowPaused = isFull(progress.inflights);
     return;
   }
-  assert(progress.state === 'probe', 'entries sent to a follower that waits for a snapshot');
+  assert(progress.state === 'probe', 'entries were sent to a follower in state snapshot');
   if (count > 0) progress.flowPaused = true;
 }
 
 export function canBumpCommit(progress: Progress, commit: number): boolean {
-  // Nothing beyond next-1 can be committed by a message that ends there.
+  // An append that ends at next - 1 cannot advance the follower's commit index beyond next - 1.
   return commit > progress.sentCommit && progress.sentCommit < progress.next - 1;
 }
 
-/** The follower has everything up to `index`. False if that was known. */
+/** Records that the follower has all entries up to `index`. Returns false if that was already known. */
 export function acknowledge(progress: Progress, index: number): boolean {
   if (index <= progress.match) return false;
   progress.match = index;
@@ -139,10 +142,10 @@ export function acknowledge(progress: Progress, index: number): boolean {
 }
 
 /**
- * The follower refused an append after `rejected`; `hint` is where the logs may match at best. False if the answer is stale: it
- * belongs to an append before the one that counts now.
+ * Lowers `next` after the follower rejected an append with previous index `rejected`. `hint` is the highest
+ * index at which the logs might match. Returns false if the rejection is stale.
  */
-export function retreat(progress: Progress, rejected: number, hint: number): boolean {
+export function maybeDecreaseNext(progress: Progress, rejected: number, hint: number): boolean {
   if (progress.state === 'replicate') {
     if (rejected <= progress.match) return false;
     progress.next = progress.match + 1;
@@ -156,15 +159,15 @@ export function retreat(progress: Progress, rejected: number, hint: number): boo
   return true;
 }
 
-// --- the window
+// --- the inflight window
 
 /**
- * The appends that were sent to a follower and not yet acknowledged: a queue of (last index, bytes), bounded by count and by
- * bytes. The bytes may pass their bound by one message, or a large entry could never be sent.
+ * The unacknowledged appends to one follower: a queue of (last index, bytes), limited by count and by bytes.
+ * One message may exceed the byte limit, since a large entry could otherwise never be sent.
  */
 interface Inflights {
   readonly countMax: number;
-  /** Infinity: no bound. */
+  /** Infinity means no limit. */
   readonly bytesMax: number;
   /** Ring of (last index, bytes) pairs; it grows up to `countMax` pairs. */
   ring: number[];
@@ -214,7 +217,7 @@ function growRing(inflights: Inflights): void {
   inflights.start = 0;
 }
 
-/** Forgets all messages whose last index is at most `index`: the follower has them. */
+/** Removes all inflight messages whose last index is at most `index`. */
 export function freeUpTo(inflights: Inflights, index: number): void {
   const { ring } = inflights;
   while (inflights.count > 0 && (ring[2 * inflights.start] as number) <= index) {
@@ -224,7 +227,7 @@ export function freeUpTo(inflights: Inflights, index: number): void {
   }
 }
 
-// --- for people
+// --- formatting
 
 const stateNames = { probe: 'StateProbe', replicate: 'StateReplicate', snapshot: 'StateSnapshot' } as const;
 

@@ -1,26 +1,26 @@
 /**
- * Quorums: the index that a majority has acknowledged, and the result of a vote.
+ * Quorum arithmetic: the committed index and the result of a vote.
  *
- * Any two majorities of the same voters share one of them, and this is what all of Raft rests on: whoever won an election has heard from
- * somebody who has each committed entry.
+ * Any two majorities of the same voters overlap. So for every committed entry, an election winner has the
+ * vote of at least one node that stores it.
  *
- * While a configuration changes there are two sets of voters, and a majority of each is needed (joint consensus, Raft paper,
- * section 6). Voters (1 2 3) are coming in, (3 4 5) are going out:
+ * A joint configuration has two sets of voters and needs a majority of each (Raft paper, section 6). With
+ * incoming voters (1 2 3) and outgoing voters (3 4 5):
  *
- *     voter               1  2  3  4  5
- *     has the log up to   9  7  8  5  4
+ *     voter         1  2  3  4  5
+ *     match index   9  7  8  5  4
  *
- *     (1 2 3)             7  8  9    two of three have 8
- *     (3 4 5)             4  5  8    two of three have 5       -> committed up to 5
+ *     (1 2 3)       7  8  9    two of three have 8
+ *     (3 4 5)       4  5  8    two of three have 5   -> committed up to 5
  *
- *     votes (yes, no, .)  y  y  .  .  n
- *     (1 2 3)             won, whatever 3 says
- *     (3 4 5)             3 and 4 can still win it             -> pending; one more no, and it is lost
+ *     votes         y  y  .  .  n
+ *     (1 2 3)       won, however 3 votes
+ *     (3 4 5)       needs both 3 and 4               -> pending
  */
 import { compareNumbers } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 
-/** What a set of voters says so far. Pending: the votes that are missing will decide it. */
+/** The state of a vote. 'pending' means that the outstanding votes will decide it. */
 export type VoteResult = 'pending' | 'lost' | 'won';
 
 /** How many of `count` voters make a majority. */
@@ -28,18 +28,17 @@ export function quorumOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** Whatever knows how far each voter has acknowledged the log: in raft, the progress map. */
+/** Looks up a voter's match index. In Raft this is the progress map. */
 interface MatchIndexes {
   get(id: NodeId): { readonly match: number } | undefined;
 }
 
-// Scratch for the few indexes of one call; it holds nothing between calls.
+// Scratch space, reused to avoid an allocation per call.
 const sorted: number[] = [];
 
 /**
- * The largest index that a majority of the voters has acknowledged: the middle of the sorted indexes. A voter that nothing is
- * known of counts as 0. An empty set of voters commits everything (Infinity), so that outside of a joint configuration the
- * missing half never decides.
+ * Returns the largest index that a majority of the voters has acknowledged. An unknown voter counts as 0. An
+ * empty set returns Infinity, so that the empty outgoing set of a non-joint configuration has no effect.
  */
 export function majorityCommittedIndex(voters: readonly NodeId[], acked: MatchIndexes): number {
   const count = voters.length;
@@ -56,7 +55,10 @@ export function majorityCommittedIndex(voters: readonly NodeId[], acked: MatchIn
   return sorted[count - quorumOf(count)] as number;
 }
 
-/** An empty set of voters says yes to everybody, for the same reason. */
+/**
+ * Tallies a vote. An empty set returns 'won', so that the empty outgoing set of a non-joint configuration has
+ * no effect.
+ */
 export function majorityVoteResult(
   voters: readonly NodeId[],
   votes: ReadonlyMap<NodeId, boolean>,
@@ -74,11 +76,11 @@ export function majorityVoteResult(
   return granted + missing >= quorum ? 'pending' : 'lost';
 }
 
-// --- two sets of voters
+// --- joint quorums
 
 /**
- * Two majorities that must both agree (Raft paper, section 6). Outside of a configuration change `outgoing` is empty, agrees to
- * everything, and the incoming voters decide alone.
+ * Two majorities that must both agree (Raft paper, section 6). Outside of a configuration change `outgoing`
+ * is empty, agrees to everything, and the incoming voters decide alone.
  */
 export interface JointVoters {
   readonly voters: readonly NodeId[];
@@ -91,7 +93,7 @@ export function jointCommittedIndex(joint: JointVoters, acked: MatchIndexes): nu
   return incoming < outgoing ? incoming : outgoing;
 }
 
-/** Lost as soon as one half has lost, won when both have won. */
+/** The vote is lost as soon as either set has lost, and won when both sets have won. */
 export function jointVoteResult(joint: JointVoters, votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   const incoming = majorityVoteResult(joint.voters, votes);
   const outgoing = majorityVoteResult(joint.outgoing, votes);
@@ -99,7 +101,7 @@ export function jointVoteResult(joint: JointVoters, votes: ReadonlyMap<NodeId, b
   return incoming === 'lost' || outgoing === 'lost' ? 'lost' : 'pending';
 }
 
-/** Everybody who votes, each once, ascending. */
+/** Returns the ids of all voters in both sets, sorted and deduplicated. */
 export function jointIds(joint: JointVoters): readonly NodeId[] {
   if (joint.outgoing.length === 0) return joint.voters;
   return [...new Set([...joint.voters, ...joint.outgoing])].sort(compareNumbers);

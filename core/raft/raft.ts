@@ -1,20 +1,19 @@
 /**
- * One node's state as plain data, and how it changes its role.
+ * A Raft node's state as plain data, and its role transitions.
  *
- * Time is divided into terms. A term has at most one leader, because a node votes at most once in it and a leader
- * needs a majority (Raft paper, 5.1 and 5.2). So neither `term` nor `vote` may ever be forgotten or go back: both are
- * on disk before anybody hears of them.
+ * A term has at most one leader, because each node votes at most once per term and a leader needs a majority
+ * (Raft paper, 5.1 and 5.2). A node must therefore persist `term` and `vote` before it responds to a peer.
  *
- *                 timeout                  a majority would vote       a majority has voted
- *     follower -----------> pre-candidate -----------------> candidate -----------------> leader
- *         ^                       |                              |                           |
- *         +-----------------------+------------------------------+---------------------------+
- *             a higher term, the term's leader speaks, the vote is lost, or no quorum answers the leader
+ *                 timeout                  wins pre-vote              wins vote
+ *     follower -----------> pre-candidate ---------------> candidate -----------> leader
+ *         ^                       |                            |                     |
+ *         +-----------------------+----------------------------+---------------------+
+ *             sees a higher term or this term's leader, loses the vote, or fails check-quorum
  *
- * What leaves the node waits in two lists. `messages` promise nothing and may be sent at once. `messagesAfterAppend`
- * say "I have this on disk" (acknowledgements and votes): they leave when the disk has answered (Raft thesis, 3.8).
+ * Outgoing messages are queued in two lists. `messages` can be sent immediately. `messagesAfterAppend` holds
+ * acknowledgements and votes, which can be sent only after the state is durable (Raft thesis, 3.8).
  *
- * Nothing here calls the outside or waits. The other chapters change this state: `step.ts` says who does what.
+ * The other modules in this directory mutate this state, and none does I/O. Start reading at `step.ts`.
  */
 import { assert, fail } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
@@ -39,57 +38,66 @@ export interface Raft {
   readonly settings: Settings;
   readonly raftLog: RaftLog;
   term: number;
-  /** Whom this node voted for in the term, 0 for nobody. */
+  /** The candidate this node voted for in the current term, or 0. */
   vote: NodeId;
   role: Role;
   config: Configuration;
   progress: ProgressMap;
   isLearner: boolean;
-  /** Ticks since the leader was heard of, or as a leader since the last quorum check. */
+  /** Ticks since the last message from the leader. On the leader, ticks since the last quorum check. */
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** In ticks; drawn anew on each change of role or term. */
+  /** In ticks. Chosen again on each change of role or term. */
   randomizedElectionTimeout: number;
-  /** Messages that may leave at once. */
+  /** Messages that can be sent immediately. */
   messages: Message[];
-  /** Messages that promise something: they may leave only when the state above is on disk. */
+  /** Acknowledgements and votes. They can be sent only after the hard state and the log are durable. */
   messagesAfterAppend: Message[];
   readStates: ReadState[];
-  /** The most appends that were ever unanswered to one follower: whoever watches that queue need not look at all followers. */
-  inflightsMost: number;
+  /**
+   * High-water mark of unacknowledged appends to any one follower. Lets monitoring avoid scanning all
+   * followers.
+   */
+  inflightsPeak: number;
 }
 
-/** The answer to a read: the state machine may serve it once it has applied `index`. */
+/** The result of a ReadIndex request. The state machine may serve the read once it has applied `index`. */
 export interface ReadState {
   readonly index: number;
   readonly context: ByteString;
 }
 
-/** What a node is in its term, with the state that only this role has: leaving the role forgets it. */
+/** A node's role with its role-specific state, which is discarded on a role change. */
 type Role = Follower | Candidate | Leader;
 export type RoleName = Role['kind'];
 
 export interface Follower {
   readonly kind: 'follower';
-  /** 0 while nobody is known to lead. */
+  /** The current leader, or 0 if unknown. */
   readonly leader: NodeId;
 }
 
 export interface Candidate {
   readonly kind: 'preCandidate' | 'candidate';
-  /** The first answer of each node. */
+  /** The first vote response from each node. */
   readonly votes: Map<NodeId, boolean>;
 }
 
 export interface Leader {
   readonly kind: 'leader';
-  /** Who shall lead next; proposals are dropped until then. 0 outside of a transfer. */
+  /** The target of the leadership transfer in progress, or 0. Proposals are dropped during a transfer. */
   transferee: NodeId;
-  /** The last conf change in the log, or a bound on it: no other one is appended before it is applied. */
+  /**
+   * An upper bound on the index of the last conf change. No new conf change is accepted until this index is
+   * applied.
+   */
   pendingConfIndex: number;
   /** Payload bytes in the log that are not applied. */
   uncommittedBytes: number;
-  /** Numbers the reads of this term; a heartbeat's context is such a number, never the request's own bytes. */
+  /**
+   * Counts the reads of this term. Heartbeats carry this number as their context, never the request's
+   * context.
+   */
   readSequence: number;
   /** Reads that wait for a majority's heartbeats, oldest first. */
   readonly reads: PendingRead[];
@@ -98,14 +106,17 @@ export interface Leader {
 }
 
 export interface ReadRequest {
-  /** Who asked: the own node or a follower. */
+  /** The requesting node: the leader itself or a follower. */
   readonly from: NodeId;
   readonly context: ByteString;
 }
 
 interface PendingRead {
   readonly request: ReadRequest;
-  /** The commit index when the request arrived: the answer, once it is known that nobody else led then. */
+  /**
+   * The commit index when the request arrived. It becomes the read index once a majority confirms the
+   * leadership.
+   */
   readonly index: number;
   /** The context of the heartbeats that confirm it. */
   readonly heartbeatContext: ByteString;
@@ -135,7 +146,7 @@ export function makeRaft(config: Config): Raft {
     messages: [],
     messagesAfterAppend: [],
     readStates: [],
-    inflightsMost: 0,
+    inflightsPeak: 0,
   };
   if (!isEmptyHardState(hardState)) loadHardState(raft, hardState);
   if (settings.appliedIndex > 0) markApplied(raftLog, settings.appliedIndex, 0);
@@ -170,32 +181,37 @@ export function hardStateOf(raft: Raft): HardState {
   return { term: raft.term, vote: raft.vote, commit: raft.raftLog.committed };
 }
 
-/** Whom this node takes for the leader, 0 if nobody. */
+/** Returns the leader known to this node, or 0. */
 export function leaderOf(raft: Raft): NodeId {
   const { role } = raft;
   if (role.kind === 'follower') return role.leader;
   return role.kind === 'leader' ? raft.id : noNode;
 }
 
-/** The leader's own state, null for any other role. */
+/** Returns the leader state, or null if the node is not the leader. */
 export function asLeader(raft: Raft): Leader | null {
   return raft.role.kind === 'leader' ? raft.role : null;
 }
 
-/** A voter with its log in place may campaign. While a snapshot is being written the log's start is not on disk. */
+/** Whether the node may campaign: it must be a voter and must not have a snapshot waiting to be persisted. */
 export function isPromotable(raft: Raft): boolean {
   const own = raft.progress.get(raft.id);
   return own !== undefined && !own.isLearner && raft.raftLog.unstable.snapshot === null;
 }
 
-/** Whether an entry of the own term is committed. Until then a leader doesn't know what earlier leaders have committed. */
+/**
+ * Whether an entry of the current term is committed. Until then, a new leader's commit index may be stale.
+ */
 export function hasCommittedInTerm(raft: Raft): boolean {
   return termOrZero(raft.raftLog, raft.raftLog.committed) === raft.term;
 }
 
-// --- changes of role: what a node forgets and what it starts with
+// --- role transitions
 
-/** A new term has no vote yet. The timeout is drawn anew each time, so that split votes end (Raft paper, 5.2). */
+/**
+ * Clears the vote if the term changes, and resets the timers. The random timeout resolves split votes (Raft
+ * paper, 5.2).
+ */
 function enterTerm(raft: Raft, term: number): void {
   if (raft.term !== term) {
     raft.term = term;
@@ -213,13 +229,13 @@ export function becomeFollower(raft: Raft, term: number, leader: NodeId): void {
   logRole(raft, 'follower');
 }
 
-/** Follows whoever proved to be the term's leader. Its message counts as a sign of life. */
+/** Records the leader of the current term and resets the election timer. */
 export function followLeader(raft: Raft, leader: NodeId): void {
   raft.electionElapsed = 0;
   if (leaderOf(raft) !== leader) raft.role = { kind: 'follower', leader };
 }
 
-/** Only asks: neither term, vote nor timers change, so that a node that can't win disturbs nobody. */
+/** Leaves term, vote and timers unchanged, so that a node that cannot win does not disrupt the cluster. */
 export function becomePreCandidate(raft: Raft): void {
   assert(raft.role.kind !== 'leader', 'invalid transition [leader -> pre-candidate]');
   raft.role = { kind: 'preCandidate', votes: new Map() };
@@ -234,7 +250,10 @@ export function becomeCandidate(raft: Raft): void {
   logRole(raft, 'candidate');
 }
 
-/** The caller appends the term's first entry: until it commits, nothing of earlier terms may be counted (5.4.2). */
+/**
+ * Enters the leader role. The caller must append the term's first entry, which lets earlier entries commit
+ * (Raft paper, 5.4.2).
+ */
 export function becomeLeader(raft: Raft): Leader {
   assert(raft.role.kind !== 'follower', 'invalid transition [follower -> leader]');
   enterTerm(raft, raft.term);
@@ -249,7 +268,7 @@ export function becomeLeader(raft: Raft): Leader {
   const leader: Leader = {
     kind: 'leader',
     transferee: noNode,
-    // There may be a conf change in the part of the log that is not applied: wait for all of it rather than search.
+    // The unapplied entries may contain a conf change. Assume that they do, instead of scanning them.
     pendingConfIndex: raft.settings.bugs.has('new-leader-forgets-conf-change') ? 0 : last,
     uncommittedBytes: 0,
     readSequence: 0,
@@ -260,28 +279,35 @@ export function becomeLeader(raft: Raft): Leader {
   return leader;
 }
 
-// --- what leaves the node
+// --- outgoing messages
 
-/** A message that promises nothing about this node's disk: it may leave before the disk is written. */
+/** Queues a message that does not depend on this node's disk and can be sent immediately. */
 export function send(raft: Raft, message: Message): void {
-  assert(message.to !== raft.id, 'a message to oneself waits for the disk');
-  // Most steps send one message: a literal has room for one, an empty array that is pushed to makes room for 17.
+  assert(message.to !== raft.id, 'a self-addressed message must use sendAfterAppend');
+  // Most steps send one message. An array literal allocates one slot, whereas a push to an empty array
+  // allocates 17.
   if (raft.messages.length === 0) raft.messages = [message];
   else raft.messages.push(message);
 }
 
-/** An acknowledgement or a vote, also the node's own to itself: it waits until the disk has what it promises. */
+/**
+ * Queues an acknowledgement or vote, including a self-addressed one, to be sent once the current state is
+ * durable.
+ */
 export function sendAfterAppend(raft: Raft, message: Message): void {
   if (raft.messagesAfterAppend.length === 0) raft.messagesAfterAppend = [message];
   else raft.messagesAfterAppend.push(message);
 }
 
-// --- refusals: values that callers compare by identity. The texts are etcd's
+// --- errors. Callers compare them by identity. The messages match etcd's.
 
-/** No leader, a leader on its way out, or too much uncommitted: the proposal was not appended and may be retried. */
+/**
+ * The proposal was not appended and can be retried. Causes: no leader, a leader that is removed or
+ * transferring leadership, or too many uncommitted bytes.
+ */
 export const proposalDroppedError = new RaftError('proposalDropped', 'raft proposal dropped');
 
-/** A message that only the own node may step arrived from outside. */
+/** A local-only message type arrived from the network. */
 export const stepLocalMessageError = new RaftError(
   'stepLocalMessage',
   'raft: cannot step raft local message',
@@ -290,14 +316,14 @@ export const stepLocalMessageError = new RaftError(
 /** A response from a node that is not part of the configuration. */
 export const stepPeerNotFoundError = new RaftError('stepPeerNotFound', 'raft: cannot step as peer not found');
 
-// --- lines for people: letter by letter etcd's, because transcripts compare them
+// --- logging. The lines match etcd's exactly, because test transcripts compare them.
 
-/** Whether somebody reads this level: lines that are costly to build are built only then. */
+/** Whether this log level is enabled. Check it before building an expensive line. */
 export function isLogged(raft: Raft, level: LogLevel): boolean {
   return raft.settings.log.enabled(level);
 }
 
-/** A line that begins with the node's id. */
+/** Logs a line prefixed with the node's id. */
 export function logLine(raft: Raft, level: LogLevel, text: string): void {
   if (isLogged(raft, level)) raft.settings.log.line(level, `${hex(raft.id)} ${text}`);
 }

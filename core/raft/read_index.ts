@@ -1,16 +1,17 @@
 /**
- * Heartbeats, and the linearizable reads that they confirm without a write to the log (Raft thesis, 6.4).
+ * Heartbeats and ReadIndex, which serves linearizable reads without writing to the log (Raft thesis, 6.4).
  *
- * A leader may have been deposed without knowing it, and then its state is old. So it notes its commit index when a read comes,
- * and answers only when a majority has shown that nobody else led at that time:
+ * A leader may have been deposed without knowing it. So it records its commit index when a read arrives, and
+ * responds only after a majority confirms its leadership:
  *
- *     n1   leads term 5, has committed up to 7. A read comes: it notes 7 and sends heartbeats with the read's number
- *     n2   is in term 5, too: answers with the number. Two of three: no later leader can have been elected before the read came
- *     n1   answers 7: whoever has applied entry 7 may serve the read
+ *     n1   leads term 5 with commit index 7. A read arrives: n1 records 7 and sends numbered heartbeats
+ *     n2   is also in term 5 and echoes the number. That is 2 of 3, so no newer leader preceded the read
+ *     n1   returns read index 7. Any node that has applied entry 7 may serve the read
  *
- * A new leader must wait once more. Say n1 has committed 7 and told its client, but not n2, and dies. n2 has entry 7, wins term
- * 6, and still takes 6 for committed: a read noted now would miss what the client has seen. When the first entry of its own
- * term is committed, so is all before it. Until then reads wait in `earlyReads`.
+ * A new leader must also wait for its first commit. Suppose n1 commits 7, responds to its client, and crashes
+ * before it informs n2. n2 wins term 6 with commit index 6, so a read at that index would miss the
+ * acknowledged write. Committing an entry of the new term also commits all earlier ones. Until then, reads
+ * wait in `earlyReads`.
  */
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
@@ -20,14 +21,14 @@ import type { Progress } from './progress.ts';
 import { jointVoteResult } from './quorum.ts';
 import { hasCommittedInTerm, type Leader, type Raft, type ReadRequest, send } from './raft.ts';
 
-/** A read reached the leader, from the own node or from a follower. */
+/** Handles a ReadIndex request on the leader, whether local or forwarded by a follower. */
 export function requestRead(raft: Raft, leader: Leader, request: ReadRequest): void {
   const early = raft.settings.bugs.has('read-before-commit');
   if (early || hasCommittedInTerm(raft)) startRead(raft, leader, request);
   else leader.earlyReads.push(request);
 }
 
-/** The first entry of the term is committed. */
+/** Starts the reads that were waiting for the term's first commit. */
 export function releaseEarlyReads(raft: Raft, leader: Leader): void {
   for (const request of leader.earlyReads) startRead(raft, leader, request);
   leader.earlyReads.length = 0;
@@ -36,10 +37,11 @@ export function releaseEarlyReads(raft: Raft, leader: Leader): void {
 function startRead(raft: Raft, leader: Leader, request: ReadRequest): void {
   const index = raft.raftLog.committed;
   if (raft.settings.readOnlyOption === 'leaseBased' || isOnlyVoter(raft)) {
-    answerRead(raft, request, index);
+    completeRead(raft, request, index);
     return;
   }
-  // A number of its own, not the request's bytes: an old answer to an equal request must not confirm this one.
+  // Use a sequence number rather than the request's context. Otherwise a delayed response for an earlier
+  // request with the same context could confirm this one.
   const heartbeatContext = raft.settings.bugs.has('read-context-by-bytes')
     ? request.context
     : sequenceContext(++leader.readSequence);
@@ -62,7 +64,10 @@ function sequenceContext(sequence: number): ByteString {
   return `\0${out}` as ByteString;
 }
 
-/** The context names the newest pending read: an answer to it answers all older ones. */
+/**
+ * Sends heartbeats to all peers. Their context identifies the newest pending read, which also covers all
+ * older reads.
+ */
 export function broadcastHeartbeat(raft: Raft, leader: Leader): void {
   const context = leader.reads.at(-1)?.heartbeatContext ?? emptyByteString;
   for (const progress of raft.progress.values()) {
@@ -70,7 +75,10 @@ export function broadcastHeartbeat(raft: Raft, leader: Leader): void {
   }
 }
 
-/** Never tells a follower to commit what it may not have: its log is only known to match up to `match`. */
+/**
+ * Sends a heartbeat. Its commit index is capped at `match`, because the follower's log may diverge after
+ * that.
+ */
 function sendHeartbeat(raft: Raft, progress: Progress, context: ByteString): void {
   const { committed } = raft.raftLog;
   const isClipped = !raft.settings.bugs.has('heartbeat-commit-unclipped');
@@ -79,13 +87,13 @@ function sendHeartbeat(raft: Raft, progress: Progress, context: ByteString): voi
   progress.sentCommit = commit;
 }
 
-/** The follower's side. */
+/** Handles a heartbeat on a follower. */
 export function handleHeartbeat(raft: Raft, message: HeartbeatMessage): void {
   commitTo(raft.raftLog, message.commit);
   send(raft, makeHeartbeatResp(message.from, raft.id, raft.term, message.context));
 }
 
-/** A follower has answered the heartbeat of a read, and so of all older ones: they were asked before it was sent. */
+/** Records a heartbeat response. Once a quorum has responded, completes that read and all older ones. */
 export function acknowledgeRead(raft: Raft, leader: Leader, from: NodeId, context: ByteString): void {
   const { reads } = leader;
   const position = reads.findIndex((read) => read.heartbeatContext === context);
@@ -94,11 +102,11 @@ export function acknowledgeRead(raft: Raft, leader: Leader, from: NodeId, contex
   read.acks.set(from, true);
   if (jointVoteResult(raft.config, read.acks) !== 'won') return;
   for (const confirmed of reads.splice(0, position + 1)) {
-    answerRead(raft, confirmed.request, confirmed.index);
+    completeRead(raft, confirmed.request, confirmed.index);
   }
 }
 
-function answerRead(raft: Raft, request: ReadRequest, index: number): void {
+function completeRead(raft: Raft, request: ReadRequest, index: number): void {
   const { from, context } = request;
   if (from === noNode || from === raft.id) raft.readStates.push({ index, context });
   else send(raft, makeReadIndexResp(from, raft.id, raft.term, index, context));

@@ -1,27 +1,29 @@
 /**
- * What a node wants done, in which order, and what takes effect when it is done.
+ * The work that a node asks its driver to do: persist, send and apply.
  *
- * A promise ("I have this entry", "you have my vote") may leave only when the disk has what it promises. Everything else need
- * not wait: the leader sends its entries while its own disk still writes them. A proposal, with three members:
+ * Acknowledgements and votes may be sent only after the state they refer to is durable. Other messages need
+ * not wait, so the leader replicates entries while it is still writing them. One proposal in a three-member
+ * cluster:
  *
- *     n1, the leader    entries [x]                          write and sync
- *                       messages [MsgApp x] to n2 and n3     at once
- *     n2                entries [x]                          write and sync
- *                       messagesAfterAppend [MsgAppResp]     when that is synced
- *     n1                hardState commit=x                   write, no need to sync: a crash may lose it
- *                       committedEntries [x]                 to the state machine
- *                       messages [MsgApp commit=x]           at once
- *     n2                hardState commit=x, committedEntries [x]
+ *     n1 (leader)   entries [x]                        write and sync
+ *                   messages [MsgApp x] to n2 and n3   send immediately
+ *     n2            entries [x]                        write and sync
+ *                   messagesAfterAppend [MsgAppResp]   send after the sync
+ *     n1            hardState commit=x                 write without sync: losing it is safe
+ *                   committedEntries [x]               apply
+ *                   messages [MsgApp commit=x]         send immediately
+ *     n2            hardState commit=x, committedEntries [x]
  *
- * n1 counts itself like n2: by an acknowledgement to itself, which is stepped when its own disk is done. Entries are on the
- * disk of a majority when they are committed, so the own disk need not have them.
+ * n1 counts toward the quorum like n2: it steps a self-addressed acknowledgement when its own write is
+ * durable. A committed entry is durable on a majority, which need not include this node.
  *
- * With synchronous storage the driver does one `Ready` after the other and calls `advance`. With asynchronous storage the disk
- * and the state machine are two more peers: they get messages, and their answers tell the node what became stable or applied.
+ * With synchronous storage, the driver processes one `Ready` at a time and then calls `advance`. With
+ * asynchronous storage, the disk and the state machine receive messages and respond when entries are stable
+ * or applied.
  *
- * Entries that are applied may change the configuration. It changes when its entry is applied, not when it is appended (in this etcd
- * differs from the Raft paper). Every member applies the same entries in the same order, so all go through the same configurations,
- * if not at the same time. A snapshot from the leader replaces log and configuration at once.
+ * As in etcd, and unlike the Raft paper, a conf change takes effect when it is applied, not when it is
+ * appended. All members go through the same configurations, though not at the same time. A snapshot from the
+ * leader replaces both the log and the configuration.
  */
 import { fail } from '../base/assert.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
@@ -103,54 +105,63 @@ import {
 import { commitAndBroadcast, maybeSendAppend, proposeAsLeader } from './replication.ts';
 
 export interface Ready {
-  /** Not null if it changed. */
+  /** The new leader and role, or null if neither changed. */
   readonly softState: SoftState | null;
   /** To be written with the entries; null if it did not change. */
   readonly hardState: HardState | null;
   readonly readStates: readonly ReadState[];
   /** To be appended to the stable log, replacing what they overlap. */
   readonly entries: readonly Entry[];
-  /** To be written, and given to the state machine, before anything else in here is applied. */
+  /** A snapshot to persist and restore into the state machine before `committedEntries` are applied. */
   readonly snapshot: Snapshot | null;
-  /** To be given to the state machine. Others have them on disk already, so this needs no waiting. */
+  /** Entries to apply. They are durable on a majority, so they need not wait for the local write. */
   readonly committedEntries: readonly Entry[];
-  /** May be sent at once. With asynchronous storage it holds the work for the disk and the state machine, too. */
+  /**
+   * Messages to send immediately. With asynchronous storage, this includes those for the disk and the state
+   * machine.
+   */
   readonly messages: readonly Message[];
-  /** To be sent when hard state, entries and snapshot are synced. Empty with asynchronous storage: there they are responses. */
+  /**
+   * Messages to send after the hard state, entries and snapshot are synced. Empty with asynchronous storage,
+   * which puts them in the `responses` of MsgStorageAppend.
+   */
   readonly messagesAfterAppend: readonly Message[];
   /** Hard state and entries must be synced, not only written. A commit index alone may be lost. */
   readonly mustSync: boolean;
 }
 
-/** What others may want to know at once and nobody needs after a restart. */
+/** Volatile state that is useful to the application and is not persisted. */
 export interface SoftState {
   readonly leader: NodeId;
   readonly role: RoleName;
 }
 
-/** What the last Ready contained, to find out what is new since then, and the node's messages to itself. */
-export interface Handover {
+/**
+ * The state reported in the last Ready, used to detect changes, and the node's pending self-addressed
+ * messages.
+ */
+export interface ReadyTracker {
   softState: SoftState;
   hardState: HardState;
-  /** Own acknowledgements that count when the Ready is done (synchronous storage). */
+  /** Self-addressed acknowledgements that `advance` steps (synchronous storage only). */
   stepsOnAdvance: Message[];
 }
 
-export function makeHandover(raft: Raft): Handover {
+export function makeReadyTracker(raft: Raft): ReadyTracker {
   return { softState: softStateOf(raft), hardState: hardStateOf(raft), stepsOnAdvance: [] };
 }
 
-// --- is there anything to do?
+// --- detecting pending work
 
-export function hasReady(raft: Raft, handover: Handover): boolean {
+export function hasReady(raft: Raft, tracker: ReadyTracker): boolean {
   const { raftLog } = raft;
   return (
     raft.messages.length > 0 ||
     raft.messagesAfterAppend.length > 0 ||
     hasEntriesToWrite(raftLog.unstable) ||
     hasEntriesToApply(raftLog, mayApplyUnstable(raft)) ||
-    isSoftStateNew(raft, handover) ||
-    (isHardStateNew(raft, handover) && !isEmptyHardState(hardStateOf(raft))) ||
+    isSoftStateNew(raft, tracker) ||
+    (isHardStateNew(raft, tracker) && !isEmptyHardState(hardStateOf(raft))) ||
     snapshotToWrite(raftLog.unstable) !== null ||
     raft.readStates.length > 0
   );
@@ -160,11 +171,11 @@ function softStateOf(raft: Raft): SoftState {
   return { leader: leaderOf(raft), role: raft.role.kind };
 }
 
-function isSoftStateNew(raft: Raft, handover: Handover): boolean {
-  return handover.softState.leader !== leaderOf(raft) || handover.softState.role !== raft.role.kind;
+function isSoftStateNew(raft: Raft, tracker: ReadyTracker): boolean {
+  return tracker.softState.leader !== leaderOf(raft) || tracker.softState.role !== raft.role.kind;
 }
 
-function isHardStateNew(raft: Raft, { hardState }: Handover): boolean {
+function isHardStateNew(raft: Raft, { hardState }: ReadyTracker): boolean {
   return (
     hardState.term !== raft.term ||
     hardState.vote !== raft.vote ||
@@ -172,21 +183,21 @@ function isHardStateNew(raft: Raft, { hardState }: Handover): boolean {
   );
 }
 
-/** Committed entries may be applied before they are on the own disk, unless disk and state machine work independently. */
+/** Committed entries may be applied before they are locally durable, except with asynchronous storage. */
 function mayApplyUnstable(raft: Raft): boolean {
   return !raft.settings.asyncStorageWrites;
 }
 
-// --- handing over
+// --- building a Ready
 
 const noMessages: readonly Message[] = [];
 const noReadStates: readonly ReadState[] = [];
 
-/** Hands everything over and notes that it did. */
-export function takeReady(raft: Raft, handover: Handover): Ready {
+/** Collects all pending work into a Ready and marks it as in progress. */
+export function takeReady(raft: Raft, tracker: ReadyTracker): Ready {
   const { raftLog } = raft;
-  const previous = handover.hardState;
-  const hardState = isHardStateNew(raft, handover) ? hardStateOf(raft) : null;
+  const previous = tracker.hardState;
+  const hardState = isHardStateNew(raft, tracker) ? hardStateOf(raft) : null;
   const entries = entriesToWrite(raftLog.unstable);
   const snapshot = snapshotToWrite(raftLog.unstable);
   const committedEntries = entriesToApply(raftLog, mayApplyUnstable(raft));
@@ -196,11 +207,11 @@ export function takeReady(raft: Raft, handover: Handover): Ready {
     if (work !== null) raft.messages.push(work);
     if (committedEntries.length > 0) raft.messages.push(applyWork(raft, committedEntries));
   } else {
-    messagesAfterAppend = splitOwn(raft, handover);
-    noteSteps(raft, handover, snapshot, committedEntries);
+    messagesAfterAppend = splitSelfAddressed(raft, tracker);
+    queueStorageAcks(raft, tracker, snapshot, committedEntries);
   }
   const ready: Ready = {
-    softState: isSoftStateNew(raft, handover) ? softStateOf(raft) : null,
+    softState: isSoftStateNew(raft, tracker) ? softStateOf(raft) : null,
     hardState,
     readStates: raft.readStates.length > 0 ? raft.readStates : noReadStates,
     entries,
@@ -210,14 +221,14 @@ export function takeReady(raft: Raft, handover: Handover): Ready {
     messagesAfterAppend,
     mustSync: entries.length > 0 || raft.term !== previous.term || raft.vote !== previous.vote,
   };
-  accept(raft, handover, ready);
+  accept(raft, tracker, ready);
   return ready;
 }
 
-function accept(raft: Raft, handover: Handover, ready: Ready): void {
-  if (ready.softState !== null) handover.softState = ready.softState;
-  if (ready.hardState !== null) handover.hardState = ready.hardState;
-  // The arrays belong to the Ready now; empty ones were not handed over.
+function accept(raft: Raft, tracker: ReadyTracker, ready: Ready): void {
+  if (ready.softState !== null) tracker.softState = ready.softState;
+  if (ready.hardState !== null) tracker.hardState = ready.hardState;
+  // The Ready now owns the non-empty arrays. Empty ones can be reused.
   if (raft.readStates.length > 0) raft.readStates = [];
   if (raft.messages.length > 0) raft.messages = [];
   if (raft.messagesAfterAppend.length > 0) raft.messagesAfterAppend = [];
@@ -228,49 +239,52 @@ function accept(raft: Raft, handover: Handover, ready: Ready): void {
   acceptApplying(raft.raftLog, upTo, entriesBytes(ready.committedEntries), mayApplyUnstable(raft));
 }
 
-// --- synchronous storage: the answers are stepped at `advance`
+// --- synchronous storage: `advance` steps the acknowledgements
 
 /**
- * Splits what waits for the disk: messages to others are returned, those to the node itself are stepped at
- * `advance`.
+ * Splits `messagesAfterAppend`: returns the messages to peers, and queues self-addressed ones for `advance`.
  */
-function splitOwn(raft: Raft, handover: Handover): readonly Message[] {
+function splitSelfAddressed(raft: Raft, tracker: ReadyTracker): readonly Message[] {
   let others: Message[] | null = null;
   for (const message of raft.messagesAfterAppend) {
-    if (message.to === raft.id) handover.stepsOnAdvance.push(message);
+    if (message.to === raft.id) tracker.stepsOnAdvance.push(message);
     else (others ??= []).push(message);
   }
   return others ?? noMessages;
 }
 
-function noteSteps(
+function queueStorageAcks(
   raft: Raft,
-  handover: Handover,
+  tracker: ReadyTracker,
   snapshot: Snapshot | null,
   committedEntries: readonly Entry[],
 ): void {
   const stored = storedResponse(raft, snapshot);
-  if (stored !== null) handover.stepsOnAdvance.push(stored);
+  if (stored !== null) tracker.stepsOnAdvance.push(stored);
   if (committedEntries.length > 0) {
-    handover.stepsOnAdvance.push(makeStorageApplyResp(raft.id, committedEntries));
+    tracker.stepsOnAdvance.push(makeStorageApplyResp(raft.id, committedEntries));
   }
 }
 
-// --- asynchronous storage: the work goes out as messages
+// --- asynchronous storage: the work is sent as messages
 
-/** What to write, and which messages may leave when it is on disk; null if there is neither. */
+/**
+ * Builds the MsgStorageAppend: the data to write and the messages to send afterwards. Returns null if there
+ * is neither.
+ */
 function appendWork(
   raft: Raft,
   hardState: HardState | null,
   entries: readonly Entry[],
   snapshot: Snapshot | null,
-  promises: readonly Message[],
+  afterAppend: readonly Message[],
 ): Message | null {
-  if (entries.length === 0 && hardState === null && snapshot === null && promises.length === 0) return null;
-  // The node's own acknowledgements come first: once the entries count as stable they have left memory.
+  if (entries.length === 0 && hardState === null && snapshot === null && afterAppend.length === 0) return null;
+  // The storage acknowledgement goes last, so that the self-addressed MsgAppResp is stepped while its entries
+  // are still in the unstable log.
   const stored = storedResponse(raft, snapshot);
-  // A copy: the node goes on collecting promises in its own array.
-  const responses = stored === null ? [...promises] : [...promises, stored];
+  // Copy the array, because the node may keep appending to the original.
+  const responses = stored === null ? [...afterAppend] : [...afterAppend, stored];
   return makeStorageAppend(raft.id, hardState ?? emptyHardState, entries, snapshot, responses);
 }
 
@@ -279,15 +293,15 @@ function applyWork(raft: Raft, entries: readonly Entry[]): Message {
 }
 
 /**
- * The disk's answer: everything up to the present end of the log is stable. It names the term in which the write began and is
- * void in any later one, because an equal entry may be on its way again:
+ * Builds the disk's acknowledgement that the log is stable up to its current end. It carries the term in
+ * which the write began and is ignored in later terms, to avoid an ABA problem:
  *
- *     term 2    (index 5, term 1) goes to the disk       write A
- *     term 3    its leader replaces it                   write B
- *     term 4    its leader has the old one, puts it back write C
+ *     term 2    entry (index 5, term 1) is written      write A
+ *     term 3    the new leader replaces the entry       write B
+ *     term 4    the next leader restores the original   write C
  *
- * Now the answer to A arrives. Entry 5 in memory is the very entry that A wrote, but the disk may hold B's: only C's answer
- * counts.
+ * When A is acknowledged now, entry 5 in memory equals what A wrote, but B may have overwritten it on disk.
+ * Only the acknowledgement of C proves that it is stable.
  */
 function storedResponse(raft: Raft, snapshot: Snapshot | null): Message | null {
   const { raftLog } = raft;
@@ -297,7 +311,7 @@ function storedResponse(raft: Raft, snapshot: Snapshot | null): Message | null {
   return snapshot === null ? null : makeStorageAppendResp(raft.id, raft.term, 0, 0, snapshot);
 }
 
-// --- the disk reports back
+// --- disk acknowledgements
 
 export function handleStored(raft: Raft, message: StorageAppendRespMessage): void {
   if (message.index !== 0) {
@@ -307,8 +321,8 @@ export function handleStored(raft: Raft, message: StorageAppendRespMessage): voi
 }
 
 /**
- * The disk's answer from an earlier term. Its entries may have been replaced and written back meanwhile, so they don't count as
- * stable. A snapshot holds only what is committed: it counts in any term.
+ * Handles a disk acknowledgement from an earlier term. Its entries may have been overwritten since, so they
+ * are not marked stable. A snapshot contains only committed state and is valid in any term.
  */
 export function handleStoredInEarlierTerm(raft: Raft, message: StorageAppendRespMessage): void {
   if (message.index !== 0 && isLogged(raft, 'info')) {
@@ -318,16 +332,18 @@ export function handleStoredInEarlierTerm(raft: Raft, message: StorageAppendResp
   if (message.snapshot !== null) snapshotApplied(raft, message.snapshot);
 }
 
-/** A received snapshot is on disk and in the state machine. */
+/** Records that a received snapshot is durable and has been restored into the state machine. */
 function snapshotApplied(raft: Raft, snapshot: Snapshot): void {
   const { index } = snapshot.metadata;
   markSnapshotStable(raft.raftLog.unstable, index);
   appliedTo(raft, index, 0);
 }
 
-// --- the state machine reports back
+// --- state machine acknowledgements
 
-/** Entries were applied: they are no longer uncommitted, and a joint configuration may be left now. */
+/**
+ * Records applied entries. This frees uncommitted-size quota and may trigger leaving a joint configuration.
+ */
 export function handleApplied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1);
   if (last === undefined) return;
@@ -344,7 +360,7 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
   markApplied(raft.raftLog, applied, bytes);
   const leader = asLeader(raft);
   if (leader === null || !raft.config.autoLeave || applied < leader.pendingConfIndex) return;
-  // A transfer in progress drops it; it is proposed again with each applied entry until it passes.
+  // A leadership transfer drops this proposal. It is retried after every apply until it is accepted.
   const error = proposeAsLeader(raft, leader, leaveEntries);
   const level = error === null ? 'info' : 'debug';
   if (!isLogged(raft, level)) return;
@@ -353,11 +369,10 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
   raft.settings.log.line(level, line);
 }
 
-// --- a new configuration
+// --- configuration changes
 
 /**
- * A committed conf change takes effect. Every member applies the same one, so a change that is not allowed is a bug of whoever
- * admitted it to the log.
+ * Applies a committed conf change. Throws if it is invalid, since an invalid change must never reach the log.
  */
 export function applyConfChange(raft: Raft, change: ConfChange | ConfChangeV2): ConfState {
   const result = changeMembership(raft, asV2(change));
@@ -368,8 +383,9 @@ export function applyConfChange(raft: Raft, change: ConfChange | ConfChangeV2): 
 function changeMembership(raft: Raft, change: ConfChangeV2): ChangeResult {
   const current = membershipOf(raft);
   const limits = progressLimits(raft);
-  // An empty change with a transition of its own enters a joint configuration all the same (etcd: ConfChangeV2.LeaveJoint), while
-  // for a proposal's admission every empty change counts as a way out.
+  // An empty change with a non-default transition enters a joint configuration (etcd:
+  // ConfChangeV2.LeaveJoint). This differs from proposal validation, which treats every empty change as
+  // leaving one.
   if (leavesJoint(change) && change.transition === ConfChangeTransition.auto) {
     return leaveJoint(current, limits);
   }
@@ -378,7 +394,10 @@ function changeMembership(raft: Raft, change: ConfChangeV2): ChangeResult {
   return enterJoint(current, limits, entry === 'autoLeave', change.changes);
 }
 
-/** Makes a membership the node's own, and as a leader draws the consequences. */
+/**
+ * Installs a new membership. On the leader, also updates the commit index, replication and any leadership
+ * transfer.
+ */
 function switchMembership(raft: Raft, membership: Membership): ConfState {
   raft.config = membership.config;
   raft.progress = membership.progress;
@@ -389,19 +408,20 @@ function switchMembership(raft: Raft, membership: Membership): ConfState {
   const leader = asLeader(raft);
   if (leader === null) return state;
   if (own === undefined || own.isLearner) {
-    // A leader that is no voter may go on until others take over (Raft thesis, 4.2.2), or step down at once.
+    // A removed or demoted leader either steps down now or continues until it is replaced (Raft thesis,
+    // 4.2.2).
     if (raft.settings.stepDownOnRemoval) becomeFollower(raft, raft.term, noNode);
     return state;
   }
   if (state.voters.length === 0) return state;
-  // Fewer voters may mean that more is committed.
+  // A smaller quorum may allow more entries to commit.
   if (raft.settings.bugs.has('removal-commits-nothing') || !commitAndBroadcast(raft, leader)) {
-    // New members need not wait for the next proposal or heartbeat.
+    // Probe new members now instead of waiting for the next proposal or heartbeat.
     for (const progress of raft.progress.values()) {
       if (progress.id !== raft.id) maybeSendAppend(raft, progress, false);
     }
   }
-  // Nobody can take over who does not vote any more: proposals are accepted again.
+  // Abort the leadership transfer if its target is no longer a voter.
   const { transferee } = leader;
   if (transferee !== noNode && !isVoter(raft.config, transferee)) leader.transferee = noNode;
   return state;
@@ -417,7 +437,10 @@ export function handleSnapshot(raft: Raft, message: SnapMessage): void {
   sendAfterAppend(raft, makeAppResp(from, raft.id, raft.term, index));
 }
 
-/** Replaces log and configuration by the snapshot; false if the log has it all or the snapshot is not for this node. */
+/**
+ * Replaces the log and configuration with the snapshot. Returns false if the log already covers the snapshot
+ * or this node is not in its configuration.
+ */
 function restore(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   const log = raft.raftLog;
@@ -449,7 +472,7 @@ function isMember(state: ConfState, { id }: Raft): boolean {
   return state.voters.includes(id) || state.learners.includes(id) || state.votersOutgoing.includes(id);
 }
 
-/** What became of a received snapshot; with `withLast` the line shows the log's end, too. */
+/** Logs how a received snapshot was handled. `withLast` adds the last index and term. */
 function logSnapshot(raft: Raft, metadata: SnapshotMetadata, verb: string, withLast: boolean): void {
   if (!isLogged(raft, 'info')) return;
   const log = raft.raftLog;

@@ -1,14 +1,15 @@
 /**
- * How an entry gets from a proposal to its commit.
+ * Log replication, from proposal to commit.
  *
- *     leader     appends it to its log and sends it to everybody (`proposeAsLeader`, `sendAppend`)
- *     follower   takes it if its log agrees up to there, writes it, and says how far it agrees (`handleAppend`)
- *     leader     notes how far each log agrees, and commits what a majority has (`handleAppendResponse`, `maybeCommit`)
- *     everybody  hears of the commit index with the next append or heartbeat, and applies up to it
+ *     leader     appends the entry and sends it to all peers (`proposeAsLeader`, `sendAppend`)
+ *     follower   appends it if the logs match, persists it and acknowledges (`handleAppend`)
+ *     leader     updates the match index and commits what a majority has (`handleAppendResponse`)
+ *     follower   learns the commit index from the next append or heartbeat, and applies
  *
- * An append names the entry before its first one by index and term. A follower that has this very entry has all before it, too
- * (log matching, Raft paper 5.3); any other refuses, and the two look for the last entry on which they agree: `handleRejection`.
- * The leader's own disk is one more member: the leader acknowledges its entries to itself by message when they are written.
+ * An append carries the index and term of the preceding entry. A follower that has that entry also has all
+ * earlier ones (Log Matching, Raft paper 5.3). Otherwise it rejects the append, and `handleRejection`
+ * searches for the last matching entry. The leader acknowledges its own entries with a self-addressed message
+ * once they are durable.
  */
 import { assert } from '../base/assert.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
@@ -59,7 +60,7 @@ import {
   isFull,
   isPaused,
   type Progress,
-  retreat,
+  maybeDecreaseNext,
   sentEntries,
 } from './progress.ts';
 import { jointCommittedIndex } from './quorum.ts';
@@ -77,11 +78,13 @@ import {
 import { acknowledgeRead, releaseEarlyReads } from './read_index.ts';
 import { confChangeOf } from './wire.ts';
 
-// --- proposals: entries enter the log only through a leader, which refuses what it can't promise
+// --- proposals
 
-/** Appends what was proposed and sends it out; proposalDroppedError if the node can't bring it to a commit. */
+/**
+ * Appends and broadcasts the proposed entries. Returns proposalDroppedError if the leader cannot accept them.
+ */
 export function proposeAsLeader(raft: Raft, leader: Leader, proposed: readonly Entry[]): RaftError | null {
-  // A leader that was removed from the configuration still sends heartbeats, but takes nothing new.
+  // A leader that was removed from the configuration still sends heartbeats, but accepts no proposals.
   if (!raft.progress.has(raft.id)) return proposalDroppedError;
   if (leader.transferee !== noNode) {
     const what = `transfer leadership to ${hex(leader.transferee)} is in progress; dropping proposal`;
@@ -94,12 +97,12 @@ export function proposeAsLeader(raft: Raft, leader: Leader, proposed: readonly E
 }
 
 /**
- * Numbers the entries and appends them; false if too much is uncommitted. The node acknowledges them to itself by message once
- * they are on disk, so that it counts in the quorum like anybody else.
+ * Assigns term and index to the entries and appends them. Returns false if that would exceed the uncommitted
+ * size limit. The leader counts toward the quorum only once the entries are durable on its own disk.
  */
 export function appendAsLeader(raft: Raft, leader: Leader, proposed: readonly Entry[]): boolean {
   const bytes = payloadBytes(proposed);
-  // The first proposal always fits, and so does an empty entry, or a single large one could never be made.
+  // Always accept the first proposal, or an oversized entry could never commit. Always accept empty entries.
   if (leader.uncommittedBytes > 0 && bytes > 0) {
     if (leader.uncommittedBytes + bytes > raft.settings.uncommittedBytesMax) {
       const what = 'would exceed uncommitted entry size limit; dropping proposal';
@@ -116,20 +119,20 @@ export function appendAsLeader(raft: Raft, leader: Leader, proposed: readonly En
   return true;
 }
 
-/** As if the entries were on this node's disk already. */
+/** Injected bug: counts the leader toward the quorum before its entries are durable. */
 function countSelf(raft: Raft, index: number): void {
   const own = raft.progress.get(raft.id);
   if (own !== undefined && acknowledge(own, index)) maybeCommit(raft);
 }
 
-/** Conf changes that can't be made now become empty entries: whoever proposed them sees them pass without effect. */
+/** Replaces conf changes that are not allowed right now with empty entries, which commit without effect. */
 function admitConfChanges(raft: Raft, leader: Leader, proposed: readonly Entry[]): readonly Entry[] {
   if (proposed.every((entry) => entry.type === EntryType.normal)) return proposed;
   const last = lastIndex(raft.raftLog);
   return proposed.map((entry, position) => {
     if (entry.type === EntryType.normal) return entry;
     const change = asV2(confChangeOf(entry, raft.settings.ids));
-    const reason = whyNotNow(raft, leader, leavesJoint(change));
+    const reason = confChangeRejectionReason(raft, leader, leavesJoint(change));
     if (reason !== null && !raft.settings.disableConfChangeValidation) {
       logIgnoredConfChange(raft, change, reason);
       return makeEntry(0, 0, EntryType.normal, voidedData);
@@ -139,8 +142,11 @@ function admitConfChanges(raft: Raft, leader: Leader, proposed: readonly Entry[]
   });
 }
 
-/** One change at a time: two that are both unapplied could make majorities that don't overlap. */
-function whyNotNow(raft: Raft, leader: Leader, wantsToLeave: boolean): string | null {
+/**
+ * Returns why a conf change is not allowed now, or null. Only one change may be pending, because two could
+ * create majorities that do not overlap.
+ */
+function confChangeRejectionReason(raft: Raft, leader: Leader, wantsToLeave: boolean): string | null {
   const { applied } = raft.raftLog;
   const { bugs } = raft.settings;
   if (leader.pendingConfIndex > applied && !bugs.has('two-pending-conf-changes')) {
@@ -150,21 +156,24 @@ function whyNotNow(raft: Raft, leader: Leader, wantsToLeave: boolean): string | 
   return wantsToLeave ? 'not in joint state; refusing empty conf change' : null;
 }
 
-// --- the leader sends
+// --- leader: sending appends
 
 /** Sends the next entries, and an empty append if there are none: it carries the commit index and probes. */
 export function sendAppend(raft: Raft, progress: Progress): void {
   maybeSendAppend(raft, progress, true);
 }
 
-/** False if nothing was sent: the follower is paused, or there is nothing new and `evenEmpty` is off. */
+/**
+ * Sends the next append or a snapshot. Returns false if nothing was sent, such as when the follower is
+ * paused, or there are no new entries and `evenEmpty` is false.
+ */
 export function maybeSendAppend(raft: Raft, progress: Progress, evenEmpty: boolean): boolean {
   if (isPaused(progress)) return false;
   const { raftLog } = raft;
   const prevIndex = progress.next - 1;
   const prevTerm = termAt(raftLog, prevIndex);
   if (typeof prevTerm !== 'number') return sendSnapshot(raft, progress);
-  // With a full window only an empty append gets through: it makes the follower answer if all others were lost.
+  // With a full window, send only an empty append. It gets a response even if all inflight appends were lost.
   const isThrottled = progress.state === 'replicate' && isFull(progress.inflights);
   const entries = isThrottled
     ? noEntries
@@ -173,12 +182,12 @@ export function maybeSendAppend(raft: Raft, progress: Progress, evenEmpty: boole
   if (entries.length === 0 && !evenEmpty) return false;
   send(raft, makeApp(progress.id, raft.id, raft.term, prevTerm, prevIndex, entries, raftLog.committed));
   sentEntries(progress, entries.length, payloadBytes(entries));
-  if (progress.inflights.count > raft.inflightsMost) raft.inflightsMost = progress.inflights.count;
+  if (progress.inflights.count > raft.inflightsPeak) raft.inflightsPeak = progress.inflights.count;
   progress.sentCommit = raftLog.committed;
   return true;
 }
 
-/** Appends to everybody else, in the order of ids. */
+/** Sends an append to every peer, in id order. */
 export function broadcastAppend(raft: Raft): void {
   for (const progress of raft.progress.values()) {
     if (progress.id !== raft.id) sendAppend(raft, progress);
@@ -213,13 +222,13 @@ function sendSnapshot(raft: Raft, progress: Progress): boolean {
   return true;
 }
 
-// --- the follower takes or refuses
+// --- follower: handling appends
 
 export function handleAppend(raft: Raft, message: AppMessage): void {
   const { from, index, logTerm, entries, commit } = message;
   const log = raft.raftLog;
   if (index < log.committed) {
-    // An old append: everything up to the commit index matches any leader's log.
+    // A stale append. The log already matches the leader's up to the commit index.
     sendAfterAppend(raft, makeAppResp(from, raft.id, raft.term, log.committed));
     return;
   }
@@ -233,12 +242,12 @@ export function handleAppend(raft: Raft, message: AppMessage): void {
     const theirs = `[logterm: ${logTerm}, index: ${index}] from ${hex(from)}`;
     logLine(raft, 'debug', `${ours} rejected MsgApp ${theirs}`);
   }
-  // No entry after the hint can match: there the own terms are higher than the leader's. See `handleRejection`.
+  // No entry after the hint can match, because its term is higher than the leader's. See `handleRejection`.
   const hint = findConflictByTerm(log, Math.min(index, lastIndex(log)), logTerm);
   sendAfterAppend(raft, makeAppReject(from, raft.id, raft.term, index, hint.index, hint.term));
 }
 
-// --- the leader learns
+// --- leader: handling responses
 
 export function handleAppendResponse(
   raft: Raft,
@@ -252,30 +261,31 @@ export function handleAppendResponse(
 }
 
 /**
- * Looks for the last entry on which the logs agree. Going back one by one would take a round trip per entry; instead both sides
- * skip what can't agree, because terms never fall along a log. So it takes one round trip per term at most (Raft paper, end of
- * 5.3; the hint with its term is etcd's). The tables show the term of each entry.
+ * Searches for the last entry on which the logs match. Stepping back one entry at a time would take a round
+ * trip per entry. Terms never decrease along a log, so both sides can skip entries that cannot match, which
+ * takes at most one round trip per term (Raft paper, end of 5.3; the hint's term is etcd's addition). The
+ * tables show each entry's term.
  *
- * The follower's log is old, and the leader skips:
+ * The follower's terms are lower, so the leader skips:
  *
  *     index      1  2  3  4  5  6  7
  *     leader     1  1  4  4  5  5  6
  *     follower   1  1  2  2  3
  *
- *     leader     sends 7, which follows entry 6 of term 5
- *     follower   has no entry 6. Its last one is 5, of term 3: that is its hint
- *     leader     has terms above 3 from entry 3 on, so they can't agree there: sends 3 and on, which follow entry 2 of term 1
- *     follower   has that one: drops its 3 to 5 and takes what came
+ *     leader     sends entry 7 with previous (index 6, term 5)
+ *     follower   has no entry 6, and hints its last entry: (index 5, term 3)
+ *     leader     skips its entries with terms above 3, and sends 3 to 7 with previous (index 2, term 1)
+ *     follower   matches, and replaces its entries 3 to 5
  *
- * The follower's log is newer than what it is offered, and the follower skips:
+ * The follower's terms are higher, so the follower skips:
  *
  *     index      1  2  3  4  5  6  7
  *     leader     1  1  1  1  1  6
  *     follower   1  1  2  2  3  3  3
  *
- *     leader     sends 6, which follows entry 5 of term 1
- *     follower   has another entry 5. Its last one of a term up to 1 is 2: that is its hint
- *     leader     sends 3 and on, which follow entry 2 of term 1
+ *     leader     sends entry 6 with previous (index 5, term 1)
+ *     follower   has a different entry 5, and hints its last entry with term <= 1: index 2
+ *     leader     sends 3 to 6 with previous (index 2, term 1)
  */
 function handleRejection(raft: Raft, progress: Progress, message: AppRespMessage): void {
   const { rejectHint, logTerm, index } = message;
@@ -285,7 +295,7 @@ function handleRejection(raft: Raft, progress: Progress, message: AppRespMessage
     logLine(raft, 'debug', what);
   }
   const hint = logTerm > 0 ? findConflictByTerm(raft.raftLog, rejectHint, logTerm).index : rejectHint;
-  if (!retreat(progress, index, hint)) return;
+  if (!maybeDecreaseNext(progress, index, hint)) return;
   if (isLogged(raft, 'debug')) {
     const { id } = progress;
     logLine(raft, 'debug', `decreased progress of ${hex(id)} to [${describeProgress(progress)}]`);
@@ -295,13 +305,13 @@ function handleRejection(raft: Raft, progress: Progress, message: AppRespMessage
 }
 
 function handleAcknowledgement(raft: Raft, leader: Leader, progress: Progress, index: number): void {
-  // A probe that is answered with what was known already still shows that the follower listens.
-  const isNews = acknowledge(progress, index);
-  if (!isNews && !(progress.match === index && progress.state === 'probe')) return;
+  // In state 'probe', even an acknowledgement of the known match index lets replication resume.
+  const advanced = acknowledge(progress, index);
+  if (!advanced && !(progress.match === index && progress.state === 'probe')) return;
   advanceState(raft, progress, index);
   const isOther = progress.id !== raft.id;
   if (!commitAndBroadcast(raft, leader) && isOther && canBumpCommit(progress, raft.raftLog.committed)) {
-    // It may lack the latest commit index. The next heartbeat would bring it, but later.
+    // The follower may lack the latest commit index. Send it now instead of with the next heartbeat.
     sendAppend(raft, progress);
   }
   // The acknowledgement may have made room for several messages of limited size.
@@ -312,7 +322,7 @@ function handleAcknowledgement(raft: Raft, leader: Leader, progress: Progress, i
   }
 }
 
-/** Lets a node that has the whole log campaign at once, without waiting for its timeout. */
+/** Tells an up-to-date node to campaign immediately, without waiting for its election timeout. */
 export function sendTimeoutNow(raft: Raft, to: NodeId): void {
   send(raft, makePlain(MessageType.timeoutNow, to, raft.id, raft.term));
 }
@@ -329,15 +339,15 @@ function advanceState(raft: Raft, progress: Progress, index: number): void {
   }
 }
 
-/** Whatever snapshot the follower got, from wherever: does the log continue from there? */
+/** Whether the follower can continue from the leader's log, regardless of which snapshot it received. */
 function leavesSnapshot({ raftLog, settings }: Raft, progress: Progress): boolean {
   if (settings.bugs.has('snapshot-left-by-ack-only')) return progress.match >= progress.pendingSnapshot;
   return progress.match + 1 >= firstIndex(raftLog);
 }
 
 /**
- * The follower is alive: a paused one gets an append, even an empty one, so that it recovers when all appends that filled its
- * window were lost, or returns from probing when it has everything.
+ * Resumes a paused follower and sends it an append, possibly empty. This recovers from the loss of all
+ * inflight appends, and lets an up-to-date follower leave state 'probe'.
  */
 export function handleHeartbeatResponse(
   raft: Raft,
@@ -351,7 +361,7 @@ export function handleHeartbeatResponse(
   if (message.context.length > 0) acknowledgeRead(raft, leader, message.from, message.context);
 }
 
-/** The transport could not deliver: optimistic appends are likely lost, so probe. */
+/** Handles a delivery failure. Pipelined appends were probably lost, so the leader falls back to probing. */
 export function handleUnreachable(raft: Raft, progress: Progress): void {
   if (progress.state === 'replicate') becomeProbe(progress);
   if (!isLogged(raft, 'debug')) return;
@@ -359,11 +369,14 @@ export function handleUnreachable(raft: Raft, progress: Progress): void {
   logLine(raft, 'debug', `${what} [${describeProgress(progress)}]`);
 }
 
-/** The transport reports how a snapshot ended. Either way wait for the follower before the next append. */
+/**
+ * Handles the outcome of a snapshot transfer. In both cases, the next append waits for a response from the
+ * follower.
+ */
 export function handleSnapshotStatus(raft: Raft, progress: Progress, failed: boolean): void {
   if (progress.state !== 'snapshot') return;
   if (!failed && raft.settings.bugs.has('snapshot-left-by-ack-only')) return;
-  // A failed one was never applied: probe from the last match, not from the snapshot's index.
+  // A failed snapshot was never applied, so probe from `match` instead of from the snapshot's index.
   if (failed) progress.pendingSnapshot = 0;
   becomeProbe(progress);
   const outcome = failed ? 'failed' : 'succeeded';
@@ -374,10 +387,11 @@ export function handleSnapshotStatus(raft: Raft, progress: Progress, failed: boo
 // --- the commit
 
 /**
- * Commits what a quorum has, if it is of the leader's own term. True if the commit index moved.
+ * Commits the highest index stored on a quorum, if that entry is from the current term. Returns true if the
+ * commit index advanced.
  *
- * An entry of an earlier term may be on a majority and still be overwritten (Raft paper, 5.4.2 and figure 8). n1 led term 2, was
- * away while n5 led term 3, and leads term 4 now:
+ * An entry from an earlier term can be on a majority and still be overwritten (Raft paper, 5.4.2 and figure
+ * 8). Here n1 led term 2, n5 led term 3, and n1 now leads term 4:
  *
  *     index   1  2  3
  *     n1      1  2  4
@@ -386,9 +400,9 @@ export function handleSnapshotStatus(raft: Raft, progress: Progress, failed: boo
  *     n4      1
  *     n5      1  3
  *
- * If n1 stops now, n5 can win term 5 with the votes of n2, n3 and n4, whose last terms are lower than its own, and replaces
- * entry 2 everywhere. So entry 2 is not committed. When entry 3 is on three of five, n5 can't win any more: then n1 commits 3,
- * and 2 with it.
+ * If n1 crashes now, n5 can win term 5 with the votes of n2, n3 and n4, whose last terms are lower, and
+ * overwrite entry 2 everywhere. So entry 2 is not committed. Once entry 3 is on a majority, n5 can no longer
+ * win, and n1 commits entries 2 and 3 together.
  */
 function maybeCommit(raft: Raft): boolean {
   const index = jointCommittedIndex(raft.config, raft.progress);
@@ -399,7 +413,7 @@ function maybeCommit(raft: Raft): boolean {
   return true;
 }
 
-/** Commits what is ready and tells everybody. False if the commit index did not move. */
+/** Advances the commit index and broadcasts it. Returns false if it did not advance. */
 export function commitAndBroadcast(raft: Raft, leader: Leader): boolean {
   if (!maybeCommit(raft)) return false;
   if (leader.earlyReads.length > 0 && hasCommittedInTerm(raft)) releaseEarlyReads(raft, leader);
@@ -407,9 +421,9 @@ export function commitAndBroadcast(raft: Raft, leader: Leader): boolean {
   return true;
 }
 
-// --- lines for people
+// --- logging
 
-/** A line that ends with a follower's progress. */
+/** Logs a debug line that ends with a follower's progress. */
 function logProgress(raft: Raft, what: string, progress: Progress): void {
   if (!isLogged(raft, 'debug')) return;
   logLine(raft, 'debug', `${what} ${hex(progress.id)} [${describeProgress(progress)}]`);

@@ -1,15 +1,14 @@
 /**
- * A message comes in: first its term decides, then its type and the node's role.
+ * Message dispatch: first by the message's term, then by its type and the node's role.
  *
- *     term of the message
- *     0          it is local, a proposal or a read: these belong to no term
- *     higher     somebody has got further: the node becomes a follower in that term. A pre-vote only asks, so it changes nothing,
- *                and while a leader is alive nobody follows a candidate's term (see `isProtectedByLease`)
- *     the own    `stepFollower`, `stepCandidate` or `stepLeader` has it, votes and the disk's answers excepted
- *     lower      from the past: ignored, unless its sender must learn that it is behind
+ *     term 0    A local message, proposal or read. No term check applies.
+ *     higher    The node becomes a follower in that term, except for pre-votes and for vote
+ *               requests while it has a live leader (see `isProtectedByLease`).
+ *     equal     Goes to `stepFollower`, `stepCandidate` or `stepLeader`, except for vote requests
+ *               and storage acknowledgements, which all roles handle alike.
+ *     lower     Ignored, unless the sender must learn the newer term.
  *
- * What follows from a message stands in the node's state and in its outgoing messages; nothing else happens. Time comes in the
- * same way, one `tick` after the other.
+ * A step only changes the node's state and queues outgoing messages. Time advances only through `tick`.
  */
 import { assert } from '../base/assert.ts';
 import { noNode } from '../base/ids.ts';
@@ -61,10 +60,10 @@ import {
   proposeAsLeader,
 } from './replication.ts';
 
-/** Takes one message in. */
+/** Processes one message. */
 export function step(raft: Raft, message: Message): RaftError | null {
   const { term } = message;
-  // Messages of term 0 are local, or proposals and reads that belong to no term.
+  // Local messages, proposals and reads have term 0 and skip the term check.
   if (term > raft.term) {
     if (!enterHigherTerm(raft, message)) return null;
   } else if (term < raft.term && term !== 0) {
@@ -97,7 +96,10 @@ function stepRole(raft: Raft, message: Message): RaftError | null {
   return stepCandidate(raft, role, message);
 }
 
-/** A later term makes anybody a follower in it, pre-votes excepted. False if the message must be ignored. */
+/**
+ * Becomes a follower in the message's term, except for pre-votes. Returns false if the message must be
+ * ignored.
+ */
 function enterHigherTerm(raft: Raft, message: Message): boolean {
   switch (message.type) {
     case MessageType.preVote:
@@ -106,7 +108,8 @@ function enterHigherTerm(raft: Raft, message: Message): boolean {
       if (isProtectedByLease(raft, message)) return false;
       break;
     case MessageType.preVoteResp:
-      // Granted for a term that nobody has yet. A refusal carries a term that somebody really has.
+      // A granted pre-vote carries a term that no node has entered yet. A rejection carries the voter's real
+      // term.
       if (!message.reject) return true;
       break;
     default:
@@ -121,15 +124,19 @@ function enterHigherTerm(raft: Raft, message: Message): boolean {
 }
 
 /**
- * Mostly ignored, but a node that is stuck must learn the term of the others. With check-quorum or pre-vote a returning node's
- * higher term deposes nobody, so it answers a lower leader to make it step down; and it refuses lower pre-votes instead of
- * staying silent, or two nodes could wait for each other forever.
+ * Handles a message with a stale term. Most are ignored, with two exceptions that prevent a node from getting
+ * stuck:
+ *
+ * - With check-quorum or pre-vote, the leader ignores the vote requests of a node that rejoins with a higher
+ *   term. That node therefore responds to the leader's appends and heartbeats, which forces the leader to
+ *   step down.
+ * - A stale pre-vote request is rejected explicitly. Otherwise two nodes could wait for each other forever.
  */
 function stepLowerTerm(raft: Raft, message: Message): void {
   const { type, from } = message;
   const { settings } = raft;
-  const higherTermDeposesNobody = settings.checkQuorum || settings.preVote;
-  if ((type === MessageType.heartbeat || type === MessageType.app) && higherTermDeposesNobody) {
+  const leaderIgnoresHigherVotes = settings.checkQuorum || settings.preVote;
+  if ((type === MessageType.heartbeat || type === MessageType.app) && leaderIgnoresHigherVotes) {
     if (!settings.bugs.has('silent-to-lower-leader')) {
       sendAfterAppend(raft, makeAppResp(from, raft.id, raft.term, 0));
     }
@@ -208,8 +215,8 @@ function forwardProposal(raft: Raft, follower: Follower, message: PropMessage): 
 }
 
 /**
- * The application knows that the leader is gone: now the node may vote for another. With lease-based reads it must not, because
- * a vote could make a second leader within the first one's lease.
+ * Forgets the current leader, so that the node may vote for another. Not allowed with lease-based reads,
+ * because the vote could elect a second leader during the first one's lease.
  */
 function forgetLeader(raft: Raft, follower: Follower): void {
   if (raft.settings.readOnlyOption === 'leaseBased') {
@@ -221,14 +228,14 @@ function forgetLeader(raft: Raft, follower: Follower): void {
   raft.role = { kind: 'follower', leader: noNode };
 }
 
-/** Candidates and pre-candidates differ only in which answers they count. */
+/** Candidates and pre-candidates differ only in which vote responses they count. */
 function stepCandidate(raft: Raft, candidate: Candidate, message: Message): RaftError | null {
   switch (message.type) {
     case MessageType.voteResp:
     case MessageType.preVoteResp:
       handleVoteResponse(raft, candidate, message);
       return null;
-    // Somebody has won this term's election.
+    // Another node has won this term's election.
     case MessageType.app:
       becomeFollower(raft, message.term, message.from);
       handleAppend(raft, message);
@@ -264,7 +271,7 @@ function stepLeader(raft: Raft, leader: Leader, message: Message): RaftError | n
       checkQuorum(raft);
       return null;
     case MessageType.prop:
-      assert(message.entries.length > 0, 'a proposal has entries');
+      assert(message.entries.length > 0, 'a proposal must have at least one entry');
       return proposeAsLeader(raft, leader, message.entries);
     case MessageType.readIndex:
       requestRead(raft, leader, { from: message.from, context: message.context });
@@ -277,7 +284,10 @@ function stepLeader(raft: Raft, leader: Leader, message: Message): RaftError | n
   }
 }
 
-/** Messages about one member; they mean nothing if it is not in the configuration. */
+/**
+ * Handles a message that concerns one member's progress. Ignores it if the member is not in the
+ * configuration.
+ */
 function stepFromMember(raft: Raft, leader: Leader, message: Message): void {
   const progress = raft.progress.get(message.from);
   if (progress === undefined) {
@@ -305,7 +315,7 @@ function stepFromMember(raft: Raft, leader: Leader, message: Message): void {
   }
 }
 
-/** One unit of the node's own time has passed. */
+/** Advances the node's logical clock by one tick. */
 export function tick(raft: Raft): void {
   if (raft.role.kind === 'leader') tickLeader(raft);
   else tickElection(raft);
@@ -325,7 +335,7 @@ function tickLeader(raft: Raft): void {
   if (raft.electionElapsed >= electionTicks) {
     raft.electionElapsed = 0;
     if (raft.settings.checkQuorum) checkQuorum(raft);
-    // A transfer that takes this long has failed: take proposals again.
+    // Abort a leadership transfer that has not finished within an election timeout.
     const leader = asLeader(raft);
     if (leader !== null) leader.transferee = noNode;
   }
@@ -336,46 +346,48 @@ function tickLeader(raft: Raft): void {
 }
 
 /**
- * Terms grow by one with an election: no member can be this far ahead of another, unless it was alone for a year. Whoever forges terms needs as many
- * messages as can't be sent in hours to come to the last one that there is.
+ * The largest accepted term jump. An election adds 1, so a member would have to campaign alone for a year to
+ * get this far ahead. The limit stops an attacker from exhausting the term space with a few forged messages.
  */
 const termStepMax = 2 ** 25;
 
 /**
- * Why a message that came over a network can't be true, whoever sent it; null if it can. What its entries and snapshots hold is not looked at: raft
- * doesn't know. Raft believes its peers, and stops where what they
- * say contradicts what it knows; whoever reaches a member's address must not be able to say such things.
+ * Validates a message from the network. Returns the reason if no correct peer could have sent it, or null.
+ * Entry and snapshot payloads are not inspected.
+ *
+ * Raft trusts its peers and fails an assertion on an impossible message. Without this check, anyone who can
+ * reach the peer port could crash the member.
  */
-export function untruthOf(raft: Raft, message: Message): string | null {
+export function invalidMessageReason(raft: Raft, message: Message): string | null {
   const { type, from, to, term } = message;
   const last = lastIndex(raft.raftLog);
-  if (to !== raft.id) return 'it is for another member';
+  if (to !== raft.id) return 'it is addressed to another member';
   const hasTerm = type !== MessageType.prop && type !== MessageType.readIndex;
-  // What it has passed on to a leader that was deposed may come back under its own name.
-  if (from === noNode || (from === raft.id && hasTerm)) return 'it comes from nobody else';
+  // A request forwarded to a deposed leader can be forwarded back, with this node as the sender.
+  if (from === noNode || (from === raft.id && hasTerm)) return 'its sender is missing or is this member';
   if (hasTerm !== term > 0) return `term ${term} in a message of type ${messageTypeName(type)}`;
-  if (term > raft.term + termStepMax) return `term ${term}, which no election can have reached`;
-  if (type === MessageType.app) return untruthOfPlaces(message);
-  if (type === MessageType.prop) return message.entries.length === 0 ? 'a proposal of nothing' : null;
+  if (term > raft.term + termStepMax) return `term ${term} is too far ahead`;
+  if (type === MessageType.app) return invalidAppendReason(message);
+  if (type === MessageType.prop) return message.entries.length === 0 ? 'the proposal has no entries' : null;
   if (type === MessageType.snap) {
     const { index, term: ofSnapshot, confState } = message.snapshot.metadata;
-    if (index === 0 || confState.voters.length === 0) return 'a snapshot of nothing';
+    if (index === 0 || confState.voters.length === 0) return 'the snapshot is empty';
     return ofSnapshot > term ? `a snapshot of term ${ofSnapshot} in term ${term}` : null;
   }
   if (type === MessageType.appResp && !message.reject && message.index > last) {
-    return `it has entry ${message.index}, and the last one is ${last}`;
+    return `it acknowledges entry ${message.index}, but the last entry is ${last}`;
   }
   if (type === MessageType.heartbeat && message.commit > last) {
-    return `entry ${message.commit} is committed, and known to be here, where the last one is ${last}`;
+    return `it commits entry ${message.commit}, but the last entry is ${last}`;
   }
   return null;
 }
 
-function untruthOfPlaces({ entries, index, logTerm, term }: AppMessage): string | null {
+function invalidAppendReason({ entries, index, logTerm, term }: AppMessage): string | null {
   let before = logTerm;
   for (const [i, entry] of entries.entries()) {
-    if (entry.index !== index + 1 + i) return `entry ${entry.index} where ${index + 1 + i} belongs`;
-    if (entry.term < before) return `entry ${entry.index} of term ${entry.term} behind one of term ${before}`;
+    if (entry.index !== index + 1 + i) return `found entry ${entry.index} where entry ${index + 1 + i} was expected`;
+    if (entry.term < before) return `entry ${entry.index} of term ${entry.term} follows an entry of term ${before}`;
     before = entry.term;
   }
   return before > term ? `an entry of term ${before} in term ${term}` : null;

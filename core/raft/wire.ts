@@ -1,6 +1,7 @@
 /**
- * raftpb's bytes. The generated Go code writes non-nullable proto2 scalars even when they are 0, in field order; bytes and
- * nested messages only when present. Readers skip unknown fields and throw ProtobufError on malformed bytes.
+ * The raftpb wire format. Like the generated Go code, writers emit fields in order, include non-nullable
+ * proto2 scalars even when they are 0, and omit absent bytes and nested messages. Readers skip unknown fields
+ * and throw ProtobufError on malformed input.
  */
 import { unreachable } from '../base/assert.ts';
 import { type ByteString, compareNumbers, emptyBytes, emptyByteString, fromBytes } from '../base/bytes.ts';
@@ -38,10 +39,13 @@ import {
   messageVote,
 } from './message.ts';
 
-/** The writer for the next value; null while it is in use, or was when an exception came. Making one costs more than a message. */
+/**
+ * A reusable writer, because allocating one costs more than encoding a message. Null while in use or after an
+ * exception.
+ */
 let spare: ProtobufWriter | null = null;
 
-/** Writes a value with a writer that nobody else uses meanwhile. */
+/** Encodes a value, reusing the spare writer if it is free. Safe to call reentrantly. */
 export function encodeWith<T>(write: (writer: ProtobufWriter, value: T) => void, value: T): Uint8Array {
   const writer = spare ?? new ProtobufWriter();
   spare = null;
@@ -101,7 +105,7 @@ function readHardState(reader: ProtobufReader): HardState {
   return { term, vote, commit };
 }
 
-/** Ids of foreign clusters have 64 bits: whoever may meet them gives the table that maps them. */
+/** The table that maps etcd's 64-bit node ids, or null if all ids are below 2^53. */
 type Ids = NodeIdTable | null;
 
 function writeNodeId(writer: ProtobufWriter, field: number, id: NodeId, ids: Ids): void {
@@ -121,7 +125,9 @@ function writeConfState(writer: ProtobufWriter, state: ConfState, ids: Ids = nul
   writer.bool(5, state.autoLeave);
 }
 
-/** On disk and on the wire the lists are sorted by the ids that stand there, which may be in another order than those used here. */
+/**
+ * Sorts by 64-bit id, the order used on disk and on the wire. It can differ from the order of the local ids.
+ */
 function inForeignOrder(list: readonly NodeId[], ids: Ids): readonly NodeId[] {
   if (ids === null) return list;
   return [...list].sort((a, b) => {
@@ -193,7 +199,8 @@ function readConfChange(reader: ProtobufReader, ids: Ids = null): ConfChange {
   let nodeId = noNode;
   let context: Uint8Array = emptyBytes;
   while (reader.next()) {
-    // The proposer's request id: of a real etcd it has 64 bits, and nobody here waits for it.
+    // The proposer's request id. A real etcd's id may exceed 2^53, but no local request waits for it, so 0 is
+    // safe.
     if (reader.field === 1) id = safeOrZero(reader.uint64());
     else if (reader.field === 2) type = readEnum(reader, 4) as ConfChangeType;
     else if (reader.field === 3) nodeId = readNodeId(reader, ids);
@@ -310,8 +317,9 @@ function writeReadContext(writer: ProtobufWriter, context: ByteString): void {
 }
 
 /**
- * Writes raftpb.Message of release 3.6. Local threads become 2^64-1 and 2^64-2, as in etcd. With `ids` it goes to members of
- * other releases, too: what asynchronous storage has added is left out.
+ * Writes a raftpb.Message in the format of release 3.6. Local threads become 2^64-1 and 2^64-2, as in etcd.
+ * With `ids`, the message is for a real peer, possibly of an older release, so the asynchronous storage
+ * fields are omitted.
  */
 export function writeMessage(writer: ProtobufWriter, message: Message, ids: Ids = null): void {
   writer.varint(1, message.type);
@@ -383,10 +391,10 @@ function readField(reader: ProtobufReader, raw: RawMessage, ids: Ids): void {
       raw.type = reader.uint();
       break;
     case 2:
-      raw.to = readEnd(reader, ids);
+      raw.to = readEndpointId(reader, ids);
       break;
     case 3:
-      raw.from = readEnd(reader, ids);
+      raw.from = readEndpointId(reader, ids);
       break;
     case 4:
       raw.term = reader.uint();
@@ -398,7 +406,8 @@ function readField(reader: ProtobufReader, raw: RawMessage, ids: Ids): void {
       raw.index = reader.uint();
       break;
     case 7:
-      // Mostly one: a literal has room for it, an empty array that is pushed to makes room for 17.
+      // There is usually one entry. An array literal allocates one slot, whereas a push to an empty array
+      // allocates 17.
       if (raw.entries.length === 0) raw.entries = [readEntry(reader.message())];
       else raw.entries.push(readEntry(reader.message()));
       break;
@@ -428,8 +437,11 @@ function readField(reader: ProtobufReader, raw: RawMessage, ids: Ids): void {
   }
 }
 
-/** Who sends or receives: a member, or the own disk or state machine, whose ids are below 0. Nobody, if it was never heard of. */
-function readEnd(reader: ProtobufReader, ids: Ids): NodeId {
+/**
+ * Reads a sender or recipient id. The local disk and state machine have negative ids. An unknown 64-bit id
+ * becomes `noNode`.
+ */
+function readEndpointId(reader: ProtobufReader, ids: Ids): NodeId {
   return ids === null ? (reader.int() as NodeId) : (ids.find(reader.uint64()) ?? noNode);
 }
 

@@ -1,13 +1,13 @@
 /**
- * `detcd serve`: a member with all that it needs on a real machine, in the order in which it comes up:
+ * Assembles a real member for `detcd serve`. Startup proceeds in this order:
  *
- *     the data directory and its lock
- *     TLS; who the member is: from its log, its flags, or the cluster that it joins
- *     the addresses for other members, then those for clients
- *     the member itself reads its disk and takes part
- *     "ready to serve client requests", as soon as there is a leader that knows it
+ * 1. Create and lock the data directory.
+ * 2. Load TLS files and determine the member's id from its WAL, its flags or the cluster it joins.
+ * 3. Listen on the peer URLs, then on the client URLs.
+ * 4. Recover from disk and start Raft.
+ * 5. Log "ready to serve client requests" once there is a leader and the cluster knows this member.
  *
- * When a step fails, everything before it is taken back, and nothing is left behind.
+ * If a step fails, the resources of all earlier steps are released.
  */
 import { mkdirSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
@@ -19,63 +19,63 @@ import { JwtTokens, SimpleTokens, type TokenProvider } from '../store/auth/token
 import { ConfigError, reasonOf } from './config/errors.ts';
 import { type JoinedCluster, memberConfigOf } from './config/member_config.ts';
 import type { ServeConfig } from './config/serve_config.ts';
-import { Credentials, informationMethods, LeaderMonitor, memberMethods } from './endpoints/grpc.ts';
+import { Credentials, healthAndReflectionMethods, LeaderMonitor, memberMethods } from './endpoints/grpc.ts';
 import { GrpcServer } from './endpoints/grpc_server.ts';
-import { Gateway, HttpFace, Origins } from './endpoints/http.ts';
-import { ClientFace } from './endpoints/listener.ts';
+import { Gateway, HttpRouter, OriginPolicy } from './endpoints/http.ts';
+import { ClientServer } from './endpoints/listener.ts';
 import { LockGateway, lockMethods } from './endpoints/lock.ts';
-import { addHostFigures, addProcessFigures, MemberMetrics } from './endpoints/metrics.ts';
-import { V2Face } from './endpoints/v2.ts';
+import { addHostMetrics, addProcessMetrics, MemberMetrics } from './endpoints/metrics.ts';
+import { V2Handler } from './endpoints/v2.ts';
 import { DataLock } from './host/data_lock.ts';
 import { ReadOnlyDisk } from './host/disk.ts';
 import { MemberHost } from './host/member_host.ts';
 import { NoPeers, type PeerTransport } from './host/network.ts';
 import { bufferCopies, LineLog, systemRandom } from './host/ports.ts';
-import { withWayOn } from './host/way_on.ts';
+import { withRecoveryAdvice } from './host/recovery_advice.ts';
 import { joinedCluster } from './peers/join.ts';
 import { newRaftHttp, peerTlsOf, type RaftHttp } from './peers/raft_http.ts';
 import { Passwords } from './security/passwords.ts';
-import { isStrangers, placedReason } from './security/strangers.ts';
+import { handleConnectionError, describeErrorWithLocation } from './security/fault_isolation.ts';
 import { tlsOptions } from './security/tls.ts';
 import { CertificateNames, jwtSigner } from './security/tokens.ts';
 
-export { isStrangers, placedReason };
+export { handleConnectionError, describeErrorWithLocation };
 
-/** How often it is looked whether the member can serve yet. */
+/** How often to check whether the member is ready. */
 const readyPollMs = 10;
 
 export interface ServeOptions {
-  /** Where the log's lines go. */
+  /** Receives each log line. */
   readonly writeLog: (line: string) => void;
-  /** Reaches the other members; absent: there are none. */
+  /** Overrides the peer transport. Default: rafthttp on the configured peer URLs. */
   readonly peers?: PeerTransport;
-  /** Who this member is in the cluster that it joins; absent: it joins none. */
+  /** Overrides the ids of a joining member. Default: fetched from the peers if needed. */
   readonly joined?: JoinedCluster;
-  /** The member can't go on, and the process should end. */
+  /** Called if the member fails after startup. The process should then exit. */
   readonly onFailed: (reason: string) => void;
 }
 
-/** A running member with all its faces. */
-export class Served {
+/** A running member and its endpoints. */
+export class RunningMember {
   readonly host: MemberHost;
-  private readonly face: ClientFace;
+  private readonly server: ClientServer;
   private readonly lock: DataLock;
   private readonly monitor: LeaderMonitor;
   private stopping: Promise<void> | null = null;
 
   constructor(parts: {
     readonly host: MemberHost;
-    readonly face: ClientFace;
+    readonly server: ClientServer;
     readonly lock: DataLock;
     readonly monitor: LeaderMonitor;
   }) {
     this.host = parts.host;
-    this.face = parts.face;
+    this.server = parts.server;
     this.lock = parts.lock;
     this.monitor = parts.monitor;
   }
 
-  /** The clean end: clients are answered, everything is made durable, and the directory is free for others. Again: the same end. */
+  /** Stops gracefully: responds to pending requests, syncs all data and unlocks the directory. Idempotent. */
   stop(): Promise<void> {
     this.stopping ??= this.end();
     return this.stopping;
@@ -84,21 +84,24 @@ export class Served {
   private async end(): Promise<void> {
     this.monitor.stop();
     const stopped = this.host.stop();
-    await this.face.close();
+    await this.server.close();
     await stopped;
     this.lock.release();
   }
 }
 
-/** Starts a member. Resolves when its addresses are served; throws ConfigError for what a person can mend, and leaves nothing behind. */
-export async function serve(config: ServeConfig, options: ServeOptions): Promise<Served> {
+/**
+ * Starts a member and resolves once it is listening. On a configuration or data directory problem, releases
+ * everything and throws ConfigError.
+ */
+export async function serve(config: ServeConfig, options: ServeOptions): Promise<RunningMember> {
   useLongCopies(bufferCopies);
   const tokens = tokensOf(config);
   makeDataDirectory(config.dataDirectory);
   const lock = DataLock.take(config.dataDirectory);
   let host: MemberHost | null = null;
   let monitor: LeaderMonitor | null = null;
-  let face: ClientFace | null = null;
+  let server: ClientServer | null = null;
   let peers: RaftHttp | null = null;
   try {
     const { clientTls, listenClientUrls, listenMetricsUrls, dataDirectory } = config;
@@ -111,13 +114,13 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
     let failure = '';
     let isServing = false;
     const metrics = new MemberMetrics(config.metrics === 'extensive');
-    addProcessFigures(metrics);
+    addProcessMetrics(metrics);
     let names: CertificateNames | null = null;
     const disk = new ReadOnlyDisk(dataDirectory);
     const peerTls = await peerTlsOf(config);
     const joined = options.joined ?? (await joinedCluster(config, disk, peerTls.client));
     const member = memberConfigOf(config, disk, joined);
-    const { logLevel: level, logForm: form } = config;
+    const { logLevel: level, logFormat: form } = config;
     const log = new LineLog({ level, form, write: options.writeLog, ids: member.ids });
     if (options.peers === undefined) {
       peers = newRaftHttp(config, { member, joined, tls: peerTls, log });
@@ -131,36 +134,36 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
       onSync: (path, seconds) => metrics.onSync(path, seconds),
       onFailed: (reason) => {
         failure = reason;
-        if (isServing) options.onFailed(withWayOn(reason, config, disk));
+        if (isServing) options.onFailed(withRecoveryAdvice(reason, config, disk));
       },
       tokens: (clock) => (names = new CertificateNames(tokens(clock))),
       passwords: new Passwords(config.bcryptCost),
-      figures: metrics.requests,
+      metrics: metrics.requests,
     });
     monitor = new LeaderMonitor(host.member, member.electionTicks * member.heartbeatIntervalMs);
     const credentials = new Credentials(clientTls.clientCertAuth ? names : null);
-    face = await clientFace(config, { host, metrics, credentials, monitor, tls });
-    await face.listen(listenClientUrls, listenMetricsUrls);
+    server = await createClientServer(config, { host, metrics, credentials, monitor, tls });
+    await server.listen(listenClientUrls, listenMetricsUrls);
     log.line('info', `etcdserver: name = ${config.name}`);
     log.line('info', `etcdserver: data dir = ${dataDirectory}`);
     await host.start();
     if (host.isOver) throw new ConfigError(failure);
     isServing = true;
-    addHostFigures(metrics, host, monitor);
+    addHostMetrics(metrics, host, monitor);
     lock.lockDatabase();
     if (config.advancesElection && isAlone(host)) host.advanceElection();
     void logReadiness(host, config);
-    return new Served({ host, face, lock, monitor });
+    return new RunningMember({ host, server, lock, monitor });
   } catch (error) {
     monitor?.stop();
-    await Promise.all([host?.stop(), face?.close(0), peers?.stop()]);
+    await Promise.all([host?.stop(), server?.close(0), peers?.stop()]);
     lock.release();
     if (!(error instanceof ConfigError || error instanceof DiskError)) throw error;
-    throw new ConfigError(withWayOn(error.message, config, new ReadOnlyDisk(config.dataDirectory)));
+    throw new ConfigError(withRecoveryAdvice(error.message, config, new ReadOnlyDisk(config.dataDirectory)));
   }
 }
 
-/** No other member is known, so that nobody can be disturbed. */
+/** Whether this is a one-member cluster, where an early election cannot disrupt a leader. */
 function isAlone({ state, config }: MemberHost): boolean {
   const members = state?.membership.list() ?? [];
   return !config.joins && config.initialMembers.length <= 1 && members.length <= 1;
@@ -174,7 +177,7 @@ function makeDataDirectory(path: string): void {
   }
 }
 
-async function clientFace(
+async function createClientServer(
   config: ServeConfig,
   parts: {
     readonly host: MemberHost;
@@ -183,22 +186,25 @@ async function clientFace(
     readonly monitor: LeaderMonitor;
     readonly tls: TlsOptions | null;
   },
-): Promise<ClientFace> {
+): Promise<ClientServer> {
   const { host, metrics, credentials, monitor, tls } = parts;
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
-  methods.push(...(await informationMethods(methods, host.log)));
+  methods.push(...(await healthAndReflectionMethods(methods, host.log)));
   const grpc = new GrpcServer(methods, metrics.calls.of, config.streamsMax, host.scheduler);
-  const http = new HttpFace({
+  const http = new HttpRouter({
     host,
-    origins: new Origins(config.cors, config.hostWhitelist),
+    origins: new OriginPolicy(config.cors, config.hostWhitelist),
     gateway: new Gateway(host, credentials, new LockGateway(host)),
     metrics,
-    v2: config.enableV2 ? new V2Face(host) : null,
+    v2: config.enableV2 ? new V2Handler(host) : null,
   });
-  return new ClientFace(grpc, http, tls, host.log);
+  return new ClientServer(grpc, http, tls, host.log);
 }
 
-/** The line that scripts wait for, in etcd's words: there is a leader, and this member is known to the cluster. */
+/**
+ * Logs etcd's readiness line, which scripts wait for, once there is a leader and the cluster knows this
+ * member.
+ */
 async function logReadiness(host: MemberHost, config: ServeConfig): Promise<void> {
   const isReady = (): boolean =>
     host.member.leader !== noNode &&
@@ -218,7 +224,10 @@ async function logReadiness(host: MemberHost, config: ServeConfig): Promise<void
   }
 }
 
-/** Makes the token provider as soon as there is a clock to judge expiries by; reads the keys at once. Throws ConfigError. */
+/**
+ * Reads the key files now and returns a factory for the token provider, which needs the clock. Throws
+ * ConfigError.
+ */
 function tokensOf(config: ServeConfig): (clock: Clock) => TokenProvider {
   const { authToken, authTokenTtlSeconds } = config;
   if (authToken.kind === 'simple') return () => new SimpleTokens(systemRandom, authTokenTtlSeconds);

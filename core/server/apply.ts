@@ -1,13 +1,13 @@
 /**
- * What a member does with committed entries: one after the other, in log order, and alike on all members.
+ * Applies committed entries one at a time, in log order, with the same result on every member.
  *
- * An entry's request is checked against the alarms first, then against the user's permissions, then it is done on the store (etcd:
- * applierV3Corrupt, Capped, Auth, Quota, Backend). Whoever waited for the entry here gets its result as the answer. After a restart the
- * backend may be ahead:
+ * Each request is checked against the active alarms, then against the user's permissions, and then executed
+ * on the store (etcd: applierV3Corrupt, Capped, Auth, Quota, Backend). If a client of this member is waiting
+ * for the entry, it receives the result. After a restart the backend may be ahead of the snapshot:
  *
- *     log       1 2 3 4 5 6 7     applied again from the snapshot on, here from 4
- *     snapshot      3             raft's configuration, the membership and the v2 store follow from here: only memory knows them
- *     backend           5         4 and 5 are in it already: their keys, leases and users are not changed twice
+ *     log       1 2 3 4 5 6 7     replayed from the snapshot on, here from 4
+ *     snapshot      3             the Raft configuration, membership and v2 store are rebuilt from here
+ *     backend           5         already has 4 and 5, so their keys, leases and users are not changed twice
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type PutRequest, type RequestOp, type TxnRequest, txnsIn } from '../api/kv.ts';
@@ -67,35 +67,35 @@ import {
   V2Sink,
 } from './state.ts';
 
-/** What entries ask for, read once for all members. */
+/** The decoded request of each entry. It is decoded once and shared by all members in this process. */
 export const entryRequests = new SharedByEntry(({ data }) => readRaftEntry(data));
 
-/** The member whose state it is, and what it does about what was applied. */
+/** The member that owns the state, with its callbacks for applied entries. */
 export interface ApplierHost {
   readonly config: MemberConfig;
   readonly ports: EtcdPorts;
   readonly node: RawNode;
   readonly state: MemberState;
   readonly proposer: Proposer;
-  /** The v2 store was changed: it may hold keys that expire now. */
+  /** Set when the v2 store changes, because it may now hold keys with a TTL. */
   v2MayExpire: boolean;
   readonly observer: MemberObserver | null;
   readonly leaseClock: { onRevoked(lease: LeaseId): void };
-  /** Tells everybody that a put or a lease was applied that does not fit the quota. */
+  /** Raises the NOSPACE alarm after a put or lease grant that exceeds the quota was applied. */
   readonly requests: { raiseNoSpace(): void };
-  /** Somebody here waited for the entry. */
+  /** Called with the result of an entry that a request on this member was waiting for. */
   onResult(waiter: V3Waiter, response: ClientResponse): void;
-  /** A conf change was made, or refused, that somebody here may have asked for. */
+  /** Called after a conf change was applied or rejected. `waiter` is set if this member proposed it. */
   onConfChange(waiter: Waiter | undefined, change: ConfChange, refused: MembershipError | null): void;
-  /** The first entry of a leader's term, an empty one, is applied: if it is this member's, its leadership counts from now. */
-  onTermOpened(term: number): void;
+  /** Called after the empty first entry of a term is applied. The leader starts its leader-only work here. */
+  onTermStarted(term: number): void;
 }
 
 export class Applier {
   /** Index and term of the last applied entry. */
   appliedIndex: number;
   appliedTerm: number;
-  /** The configuration as of that entry. */
+  /** The Raft configuration as of the last applied entry. */
   confState: ConfState;
   private readonly node: RawNode;
   private readonly state: MemberState;
@@ -105,9 +105,9 @@ export class Applier {
   private readonly host: ApplierHost;
   private readonly observer: MemberObserver | null;
   private readonly failpoint: Failpoint<FailpointSite>;
-  /** Only with the planted bug: a change of auth is saved without the position that it was made at (etcd issue 11651). */
-  private readonly forgetsPlace: boolean;
-  /** Data of large entries that came over a network and were read then: to read a large one takes as long as to write it. */
+  /** Injected bug: auth changes are saved without the consistent index (etcd issue 11651). */
+  private readonly skipsConsistentIndex: boolean;
+  /** Large entries that `readAhead` already decoded on receipt. Cached because decoding them is expensive. */
   private readonly known = new WeakMap<Uint8Array, RaftEntry>();
 
   constructor(host: ApplierHost) {
@@ -120,7 +120,7 @@ export class Applier {
     this.quotaBytes = config.quotaBytes;
     this.observer = host.observer;
     this.failpoint = config.failpoint;
-    this.forgetsPlace = state.bugs.has('auth-applied-twice');
+    this.skipsConsistentIndex = state.bugs.has('auth-applied-twice');
     const start = state.snapshot?.metadata;
     this.appliedIndex = start?.index ?? 0;
     this.appliedTerm = start?.term ?? 0;
@@ -138,7 +138,7 @@ export class Applier {
       this.appliedTerm = entry.term;
       const isNew = entry.index > position.index;
       if (isNew) consistentIndex.stage(countedEarly ?? entry);
-      else if (this.isOwn(entry)) throw lostEntries(entry, position);
+      else if (this.isFromOwnTerm(entry)) throw truncatedLogError(entry, position);
       if (countedEarly !== undefined) consistentIndex.settle();
       this.failpoint(
         entry.type === EntryType.normal ? 'beforeApplyOneEntryNormal' : 'beforeApplyOneConfChange',
@@ -146,10 +146,10 @@ export class Applier {
       try {
         this.applyOne(entry, isNew);
       } catch (error) {
-        throw isOfTheDisk(error) || error instanceof FailpointCrash ? error : new ApplyError(entry, error);
+        throw isStorageError(error) || error instanceof FailpointCrash ? error : new ApplyError(entry, error);
       }
       if (!isNew) continue;
-      if (!this.forgetsPlace || !isAuthChange(entry)) consistentIndex.settle();
+      if (!this.skipsConsistentIndex || !isAuthChange(entry)) consistentIndex.settle();
       this.observer?.onApply(entry, store.currentRevision, store.digest);
     }
   }
@@ -158,25 +158,28 @@ export class Applier {
     if (this.host.config.skippedEntries.has(entry.index)) this.skip(entry);
     else if (entry.type !== EntryType.normal) this.applyConfChange(entry, isNew);
     else if (entry.data.length > 0) this.applyNormal(entry, isNew);
-    else this.host.onTermOpened(entry.term);
+    else this.host.onTermStarted(entry.term);
   }
 
   private skip(entry: Entry): void {
-    const text = `${entryName(entry)} is passed over, as --skip-entry asks: from here on this member's data may differ from the others'`;
+    const text = `${entryName(entry)} was skipped because of --skip-entry: this member's data may now differ from the other members'`;
     this.host.ports.log.line('warning', text);
-    // Raft waits for every change in its log; one of node 0 changes nothing.
+    // Raft expects every conf change in its log to be applied. A change for node 0 is a no-op.
     if (entry.type !== EntryType.normal)
       this.confState = this.node.applyConfChange(makeConfChange(ConfChangeType.addNode, noNode));
   }
 
-  /** What a leader has in its own term it has proposed since its start: the backend can't have applied that before. */
-  private isOwn(entry: Entry): boolean {
+  /**
+   * Whether this member is the leader and the entry is from its current term. Such an entry was proposed
+   * after this process started, so the backend cannot already contain it.
+   */
+  private isFromOwnTerm(entry: Entry): boolean {
     return this.node.role === 'leader' && entry.term === this.node.term;
   }
 
-  /** A snapshot has replaced the state. */
+  /** Resets the applied position after a snapshot replaced the state. */
   restart(): void {
-    const { metadata } = assertDefined(this.state.snapshot, 'the snapshot that came with the state');
+    const { metadata } = assertDefined(this.state.snapshot, 'the snapshot of the restored state');
     this.appliedIndex = metadata.index;
     this.appliedTerm = metadata.term;
     this.confState = metadata.confState;
@@ -190,7 +193,8 @@ export class Applier {
       return;
     }
     const refused = membership.check(change);
-    // Raft waits for every change in its log. One that can't be made is given to it as a change of node 0, which has no effect (etcd).
+    // Raft expects every conf change in its log to be applied. As in etcd, a rejected change is applied as a
+    // no-op for node 0.
     this.confState = this.node.applyConfChange(refused === null ? change : { ...change, nodeId: noNode });
     if (refused === null) this.withSinks(isNew, (sinks) => membership.apply(change, sinks));
     this.observer?.onMembers?.(membership.list(), entry.index, true);
@@ -209,10 +213,12 @@ export class Applier {
   }
 
   /**
-   * What no member could read when it applies it, in words; null if there is nothing. Ask it of messages that come over a network, before raft has
-   * them: in a log or a snapshot it would end every member, at every start again. It can't come from a member, whatever that one runs.
+   * Describes why the message's entries or snapshot cannot be decoded, or returns null if they can.
+   *
+   * Call this on messages from the network before passing them to Raft. An undecodable entry or snapshot
+   * would crash every member, and again on every restart. No genuine member, detcd or etcd, sends one.
    */
-  unreadablePart(message: Message): string | null {
+  findDecodeError(message: Message): string | null {
     const { type } = message;
     try {
       if (type === MessageType.snap)
@@ -224,13 +230,13 @@ export class Applier {
       const isKnown =
         error instanceof ProtobufError || error instanceof V2SnapshotError || error instanceof SyntaxError;
       if (!isKnown) throw error;
-      return `nobody can read what is in it: ${error.message}`;
+      return `its payload cannot be decoded: ${error.message}`;
     }
   }
 
   private readAhead(entry: Entry): void {
     const { ids } = this.state;
-    if (entry.type === EntryType.confChangeV2) throw new ProtobufError('a change of several members at once');
+    if (entry.type === EntryType.confChangeV2) throw new ProtobufError('unsupported ConfChangeV2 entry (joint consensus)');
     if (entry.type === EntryType.confChange)
       new Membership(ids).check(confChangeOf(entry, ids) as ConfChange);
     else if (entry.data.length > 0) {
@@ -242,7 +248,7 @@ export class Applier {
 
   private applyNormal(entry: Entry, isNew: boolean): void {
     const read = this.known.get(entry.data) ?? entryRequests.of(entry);
-    // Entries stay in memory for a while: not twice.
+    // The entry stays in memory for a while, so drop the decoded copy.
     this.known.delete(entry.data);
     if (read.kind === 'v2') this.applyV2(decodeV2Request(read.bytes), isNew);
     else if (isNew && read.kind === 'v3') this.applyV3(entry, read);
@@ -268,19 +274,20 @@ export class Applier {
   private applyV3(entry: Entry, { header, request }: InternalRaftRequest): void {
     const { state, host } = this;
     const waiter = this.proposer.take(header.ID);
-    // A read changes nothing: only the member whose client asked needs the answer.
+    // A read changes nothing, so only the member with the waiting client executes it.
     if (request.kind === 'range' && waiter === undefined) return;
     const growth = growthBytes(request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < this.quotaBytes;
     const at = { index: entry.index, nowNs: this.clock.nowNs(), isAwaited: waiter !== undefined };
-    // With the planted bugs a member does not do the same as all others.
+    // These injected bugs make one member diverge from the others.
     const refuses = !fits && state.bugs.has('quota-refuses-at-apply');
     const skips = waiter === undefined && state.bugs.has('txn-reads-skipped');
     const done = skips && request.kind === 'txn' ? withoutReads(request) : request;
     let response = refuses ? errors.noSpace : applyV3(state, header, done, at);
     if (request.kind === 'lease_revoke') host.leaseClock.onRevoked(request.lease_revoke.ID);
     if (!fits && (refuses || response.kind !== 'error')) {
-      // It is done here as on every member, whatever their sizes; but nothing more is to come (etcd: quotaApplierV3).
+      // The request is applied on every member regardless of database size. The alarm blocks further writes
+      // (etcd: quotaApplierV3).
       response = errors.noSpace;
       if (!state.alarms.has('NOSPACE')) host.requests.raiseNoSpace();
     }
@@ -291,8 +298,9 @@ export class Applier {
 }
 
 /**
- * A committed entry that this member can't apply. Its state is half-way now and must not be used: the process ends, with this sentence. What
- * clients can send never leads here, as `validateRequest` and the state machine have an answer for all of it.
+ * Thrown when a committed entry cannot be applied. The state is then partly updated and unusable, so the
+ * process exits with this message. Client requests never cause it: `validateRequest` and the state machine
+ * return a response for every input.
  */
 export class ApplyError extends AssertionError {
   override readonly name = 'ApplyError';
@@ -306,33 +314,33 @@ export class ApplyError extends AssertionError {
   }
 }
 
-/** Throws what `Applier.unreadablePart` knows if nobody could apply this. */
+/** If the request could not be applied, throws an error that `Applier.findDecodeError` catches. */
 function checkReadable(read: RaftEntry): void {
   if (read.kind === 'v2') {
     const request = decodeV2Request(read.bytes);
     const write = membershipWriteOf(request);
     if (write?.kind === 'attributes') parseAttributes(write.json);
-    else if (write === null ? !isOfClients(request) : !/^\d+\.\d+\.\d+$/.test(write.version))
-      throw new ProtobufError('a change of what members keep for themselves');
-    if (isPathTooLong(request.path)) throw new ProtobufError('a path of too many levels');
+    else if (write === null ? !targetsClientKeys(request) : !/^\d+\.\d+\.\d+$/.test(write.version))
+      throw new ProtobufError('a v2 request modifies keys reserved for cluster metadata');
+    if (isPathTooLong(request.path)) throw new ProtobufError('a v2 path has too many levels');
   } else if (read.kind === 'v3' && isAuthRequest(read.request)) {
-    // Names that no key of the database can hold.
-    if (validateRequest(read.request) === errors.requestTooLarge) throw new ProtobufError('a name too long');
+    // The name would exceed the backend's maximum key size.
+    if (validateRequest(read.request) === errors.requestTooLarge) throw new ProtobufError('a user or role name is too long');
   }
 }
 
-/** Clients' keys lie below /1; a SYNC has no path. */
-function isOfClients({ method, path }: V2Request): boolean {
+/** Whether the request targets the client key space, which is under /1. A SYNC has no path and is allowed. */
+function targetsClientKeys({ method, path }: V2Request): boolean {
   return (method as string) === 'SYNC' || /^\/1(\/|$)/.test(cleanPath(path));
 }
 
-/** Whether the v2 store would need too much memory for it. */
+/** Whether storing the path in the v2 store would take too much memory. */
 export function isPathTooLong(path: ByteString): boolean {
   return path.length * path.split('/').length > v2PathCostMax;
 }
 
-/** Says what is wrong with the disk or its contents, whatever was being done. */
-export function isOfTheDisk(error: unknown): error is Error {
+/** Whether the error reports a disk failure or corrupt data on disk. */
+export function isStorageError(error: unknown): error is Error {
   return (
     error instanceof DiskError ||
     error instanceof WalError ||
@@ -342,23 +350,24 @@ export function isOfTheDisk(error: unknown): error is Error {
   );
 }
 
-/** `entry 17 of term 3 (txn)` */
+/** Formats an entry for messages, for example `entry 17 of term 3 (txn)`. */
 function entryName(entry: Entry): string {
   return `entry ${entry.index} of term ${entry.term} (${requestName(entry)})`;
 }
 
 function requestName(entry: Entry): string {
-  if (entry.type !== EntryType.normal) return 'a change of the membership';
+  if (entry.type !== EntryType.normal) return 'membership change';
   const read = entryRequests.of(entry);
   return read.kind === 'v3' ? read.request.kind.replaceAll('_', ' ') : `${read.kind} request`;
 }
 
 /**
- * The log was shortened below what the backend has applied. Going on would leave this entry out of the state without a word.
+ * The error for a log that was truncated below the backend's applied index. Continuing would silently skip
+ * this entry.
  */
-function lostEntries(entry: Entry, applied: AppliedPosition): WalError {
+function truncatedLogError(entry: Entry, applied: AppliedPosition): WalError {
   const expected = `entries up to ${applied.index}, which the backend has applied`;
-  return new WalError('gap', walDirectory, 0, expected, `an end below ${entry.index}`);
+  return new WalError('gap', walDirectory, 0, expected, `a log that ends before ${entry.index}`);
 }
 
 function isAuthChange(entry: Entry): boolean {
@@ -367,9 +376,9 @@ function isAuthChange(entry: Entry): boolean {
   return read.kind === 'v3' && isAuthRequest(read.request);
 }
 
-// --- one request
+// --- applying one request
 
-/** Refused while the data may be corrupt; alarms and auth go on. */
+/** Requests that are rejected while a CORRUPT alarm is active. Alarm and auth requests still work. */
 const keyKinds: ReadonlySet<string> = new Set([
   'range',
   'put',
@@ -380,45 +389,45 @@ const keyKinds: ReadonlySet<string> = new Set([
   'lease_revoke',
 ]);
 
-interface AppliedAt {
+interface ApplyContext {
   /** Raft index of the entry. */
   readonly index: number;
-  /** The member's clock. */
+  /** Current time on this member's clock. */
   readonly nowNs: number;
-  /** Somebody here waits for the answer. */
+  /** Whether a client of this member is waiting for the response. */
   readonly isAwaited: boolean;
 }
 
-/** Does the request, or nothing at all if it answers with an error. */
+/** Checks alarms and permissions, then executes the request. A rejected request changes nothing. */
 function applyV3(
   state: MemberState,
   header: RequestHeader,
   request: RaftRequest,
-  at: AppliedAt,
+  at: ApplyContext,
 ): ClientResponse {
   const { auth, lessor, bugs } = state;
   const keysOf = (lease: LeaseId | null): Iterable<ByteString> => keysOfLeases(lessor, lease);
   const denied = checkCommitted(auth, header, request, keysOf, bugs);
-  return alarmed(state, request) ?? (denied === null ? perform(state, request, at) : errors[denied]);
+  return checkAlarms(state, request) ?? (denied === null ? perform(state, request, at) : errors[denied]);
 }
 
-/** Why the request may not be done for as long as an alarm is on, or null. */
-function alarmed({ alarms }: MemberState, request: RaftRequest | ClientRequest): ErrorResponse | null {
+/** Returns the error if an active alarm blocks the request, otherwise null. */
+function checkAlarms({ alarms }: MemberState, request: RaftRequest | ClientRequest): ErrorResponse | null {
   if (alarms.has('CORRUPT') && keyKinds.has(request.kind)) return errors.corrupt;
-  return alarms.has('NOSPACE') && growsItself(request) ? errors.noSpace : null;
+  return alarms.has('NOSPACE') && isBlockedByNoSpace(request) ? errors.noSpace : null;
 }
 
-/** Why this member may not do alone now what it was asked for, or null. */
-export function refusal(
+/** Checks alarms and permissions for a request that this member serves locally. Returns the error or null. */
+export function checkLocalRequest(
   state: MemberState,
   info: AuthInfo | null,
   request: ClientRequest,
 ): ErrorResponse | null {
-  return alarmed(state, request) ?? denial(state, info, request);
+  return checkAlarms(state, request) ?? checkPermission(state, info, request);
 }
 
-/** Why the user may not ask for it, or null. */
-export function denial(
+/** Returns the auth error if the user may not make the request, otherwise null. */
+export function checkPermission(
   { auth, lessor, bugs }: MemberState,
   info: AuthInfo | null,
   request: ClientRequest,
@@ -432,7 +441,7 @@ function keysOfLeases(lessor: Lessor, lease: LeaseId | null): Iterable<ByteStrin
   return lessor.list().flatMap(({ keys }) => [...keys]);
 }
 
-function perform(state: MemberState, request: RaftRequest, at: AppliedAt): ClientResponse {
+function perform(state: MemberState, request: RaftRequest, at: ApplyContext): ClientResponse {
   const { store, lessor, auth } = state;
   if (isRequestOp(request)) return applyRequest(store, request, lessor, state.bugs, at.isAwaited);
   if (isAuthRequest(request as ClientRequest)) {
@@ -457,12 +466,12 @@ function perform(state: MemberState, request: RaftRequest, at: AppliedAt): Clien
       return applyAlarm(state, request.alarm);
     case 'internal_authenticate': {
       const { name, simple_token } = request.internal_authenticate;
-      const answer = auth.authenticate(name, simple_token, at.index, at.nowNs);
-      if (answer.kind === 'refused') return errors[answer.error];
-      return { kind: 'authenticate', authenticate: { header, token: answer.value } };
+      const result = auth.authenticate(name, simple_token, at.index, at.nowNs);
+      if (result.kind === 'refused') return errors[result.error];
+      return { kind: 'authenticate', authenticate: { header, token: result.value } };
     }
     default:
-      // Proposed by a later version; nobody here waits for it.
+      // A newer version proposed this request, so no client of this member is waiting for it.
       return errors.notCapable;
   }
 }
@@ -480,7 +489,7 @@ function applyAlarm(state: MemberState, request: AlarmRequest): ClientResponse {
   const { alarms, backend } = state;
   const { action = 'GET', memberID = 0n, alarm = 'NONE' } = request;
   if (action === 'GET') return { kind: 'alarm', alarm: { alarms: alarms.list(alarm) } };
-  // An action without a name does nothing. The etcd 3.4 that a client asks for one ends over its own answer.
+  // An unknown action is a no-op. In etcd 3.4, the member that received the request crashes while responding.
   if (typeof action === 'number') return { kind: 'alarm', alarm: { alarms: [] } };
   const member = { memberID, alarm };
   if (action === 'ACTIVATE') {
@@ -490,13 +499,13 @@ function applyAlarm(state: MemberState, request: AlarmRequest): ClientResponse {
   return { kind: 'alarm', alarm: { alarms: alarms.deactivate(member, backend) ? [member] : [] } };
 }
 
-// --- what a request is, by itself
+// --- properties of a request
 
-/** What a pair takes besides key and value, generously (etcd: kvOverhead). */
+/** Generous estimate of a key-value pair's storage overhead (etcd: kvOverhead). */
 const pairOverheadBytes = 256;
 const leaseOverheadBytes = 64;
 
-/** Bytes by which the request may make the database grow, as etcd estimates it. */
+/** Estimates, as etcd does, how many bytes the request may add to the database. */
 export function growthBytes(request: RaftRequest | ClientRequest): number {
   if (request.kind === 'put') return putBytes(request.put);
   if (request.kind === 'txn') return txnBytes(request.txn);
@@ -504,10 +513,10 @@ export function growthBytes(request: RaftRequest | ClientRequest): number {
 }
 
 /**
- * Whether a committed request is refused for want of space: that a txn in a txn puts something does not count, for so decides etcd 3.4, and
- * all members must do the same. Who proposes one looks at all of it.
+ * Whether a NOSPACE alarm blocks the request at apply time. Puts in nested txns are ignored, because etcd 3.4
+ * ignores them and all members must agree. The proposing member does check nested txns.
  */
-export function growsItself(request: RaftRequest | ClientRequest): boolean {
+export function isBlockedByNoSpace(request: RaftRequest | ClientRequest): boolean {
   if (request.kind !== 'txn') return growthBytes(request) > 0;
   const { success, failure } = request.txn;
   return success.some((op) => op.kind === 'put') || failure.some((op) => op.kind === 'put');
@@ -517,7 +526,7 @@ function putBytes({ key, value }: PutRequest): number {
   return pairOverheadBytes + key.length + (value?.length ?? 0);
 }
 
-/** The larger branch, as of each txn in it. */
+/** Size of the txn's larger branch. Nested txns are sized the same way. */
 function txnBytes(txn: TxnRequest): number {
   const known = new Map<TxnRequest, number>();
   const branchBytes = (operations: readonly RequestOp[]): number => {
@@ -528,15 +537,15 @@ function txnBytes(txn: TxnRequest): number {
     }
     return bytes;
   };
-  // Those that are nested come last, and are needed first.
+  // Iterate in reverse so that nested txns are sized before their parents.
   for (const one of txnsIn(txn).toReversed())
     known.set(one, Math.max(branchBytes(one.success), branchBytes(one.failure)));
   return known.get(txn) ?? 0;
 }
 
 /**
- * True if the request can't change the store, whatever is in it: a range, or a txn of ranges. A txn in a txn counts as a write
- * and goes through the log, as in etcd.
+ * Whether the request is a range or a txn of only ranges. As in etcd, a nested txn counts as a write and goes
+ * through the log.
  */
 export function isReadOnly(request: RequestOp): boolean {
   if (request.kind !== 'txn') return request.kind === 'range';
@@ -544,7 +553,7 @@ export function isReadOnly(request: RequestOp): boolean {
   return success.every((op) => op.kind === 'range') && failure.every((op) => op.kind === 'range');
 }
 
-/** Only with a planted bug: a txn for which nobody here waits, without what only its answer needs. */
+/** For an injected bug: returns the txn without its range operations. */
 function withoutReads<Txn extends { readonly kind: 'txn'; readonly txn: TxnRequest }>(request: Txn): Txn {
   const writes = (operations: readonly RequestOp[]): RequestOp[] =>
     operations

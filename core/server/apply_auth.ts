@@ -1,4 +1,7 @@
-/** Who may do what, request by request. `core/store/auth` knows users and keys; here is what each kind of request needs of them. */
+/**
+ * Permission checks for each kind of request, and the application of auth requests. `core/store/auth` holds
+ * the users, roles and key permissions.
+ */
 import type { UserAddRequest, UserChangePasswordRequest } from '../api/auth.ts';
 import { errors } from '../api/errors.ts';
 import {
@@ -16,23 +19,25 @@ import {
   isAuthRequest,
   isRequestOp,
   revisionHeader,
-  type Right,
+  type RequiredPermission,
   rpcs,
 } from '../api/rpcs.ts';
 import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
-import type { AuthAnswer, AuthErrorName } from '../store/auth/errors.ts';
+import type { AuthResult, AuthErrorName } from '../store/auth/errors.ts';
 import type { AuthStore } from '../store/auth/store.ts';
 import type { AuthInfo } from '../store/auth/tokens.ts';
 import { type LeaseId, noLease } from '../store/mvcc/revision.ts';
 
-/** The keys that are attached to a lease now, null for all leases; none if there is no such lease. */
+/** Returns the keys attached to a lease, or to all leases if `lease` is null. Empty for an unknown lease. */
 type LeaseKeys = (lease: LeaseId | null) => Iterable<ByteString>;
 
 /**
- * Why the user may not have this request done, or null. To be asked before it is proposed, and for what one member answers alone, when
- * that is answered. A watch is checked when it is created, by `AuthStore.checkRange` with its `range_end` as it was sent.
+ * Returns the auth error if the user may not make the request, otherwise null.
+ *
+ * Call it before proposing a request, and when serving a request locally. Watches are checked at creation by
+ * `AuthStore.checkRange`, with `range_end` exactly as the client sent it.
  */
 export function checkAuth(
   auth: AuthStore,
@@ -43,16 +48,16 @@ export function checkAuth(
 ): AuthErrorName | null {
   const { needs } = rpcs[request.kind];
   if (needs !== 'depends') return checkRight(auth, info, needs);
-  return auth.enabled ? checkWhatItIsAbout(auth, info, request, leaseKeys, bugs) : null;
+  return auth.enabled ? checkRequestTargets(auth, info, request, leaseKeys, bugs) : null;
 }
 
-/** Where one right is all that the rpc asks for. */
-export function checkRight(auth: AuthStore, info: AuthInfo | null, needs: Right): AuthErrorName | null {
+/** Checks an RPC whose required access level does not depend on the request's contents. */
+export function checkRight(auth: AuthStore, info: AuthInfo | null, needs: RequiredPermission): AuthErrorName | null {
   if (!auth.enabled || needs === 'nothing') return null;
   return needs === 'user' ? auth.checkUser(info) : auth.checkAdmin(info);
 }
 
-function checkWhatItIsAbout(
+function checkRequestTargets(
   auth: AuthStore,
   info: AuthInfo | null,
   request: ClientRequest,
@@ -65,7 +70,7 @@ function checkWhatItIsAbout(
     case 'delete_range':
       return checkOp(auth, info, request, leaseKeys);
     case 'txn':
-      if (bugs.has('txn-half-checked')) return checkOwnKeys(auth, info, request.txn);
+      if (bugs.has('txn-half-checked')) return checkTopLevelKeys(auth, info, request.txn);
       return checkTxn(auth, info, request.txn, leaseKeys);
     case 'lease_revoke':
       return auth.checkUser(info) ?? checkLeasePuts(auth, info, request.lease_revoke.ID, leaseKeys);
@@ -84,7 +89,7 @@ function checkWhatItIsAbout(
     case 'role_get':
       return auth.checkRoleGet(info, request.role_get.role);
     default:
-      // Nobody said what it depends on.
+      // No rule exists for this request, so require admin.
       return auth.checkAdmin(info);
   }
 }
@@ -94,9 +99,13 @@ function infoOf({ username, auth_revision }: RequestHeader): AuthInfo | null {
 }
 
 /**
- * Why a committed request is not done, or null. Not all that `checkAuth` asks for: in a cluster with members of etcd 3.4 all must do the same,
- * and those compact, grant leases and switch alarms for whoever had it proposed. Of a txn they look only at the keys that it names itself. So does
- * every member of detcd if a real one has proposed it, whose ids are read as 0, or if one may be there to apply it.
+ * Checks permissions at apply time. Returns the auth error, or null if the request may be applied.
+ *
+ * This checks less than `checkAuth`, because all members must agree and the cluster may include etcd 3.4:
+ *
+ * - etcd 3.4 applies compactions, lease grants and alarms without checking the user.
+ * - For a txn, etcd 3.4 checks only the top-level keys. detcd does the same if an etcd member proposed the
+ *   entry (its request id decodes as 0) or may apply it (`as34`).
  */
 export function checkCommitted(
   auth: AuthStore,
@@ -108,16 +117,19 @@ export function checkCommitted(
   if (!auth.enabled) return null;
   const info = infoOf(header);
   const isAs34 = header.ID === 0 || header.as34 === true;
-  if (request.kind === 'txn' && isAs34) return checkOwnKeys(auth, info, request.txn);
+  if (request.kind === 'txn' && isAs34) return checkTopLevelKeys(auth, info, request.txn);
   if (request.kind === 'lease_revoke') return checkLeasePuts(auth, info, request.lease_revoke.ID, leaseKeys);
   return isCheckedWhenCommitted(request)
     ? checkAuth(auth, info, request as ClientRequest, leaseKeys, bugs)
     : null;
 }
 
-/** False: who proposes the request must have asked `checkAuth` about it. Among others are members of a real etcd. */
-export function isCheckedWhenCommitted(request: ClientRequest | RaftRequest, amongOthers = false): boolean {
-  if (request.kind === 'txn') return !amongOthers;
+/**
+ * Whether permissions are fully checked at apply time. If not, the proposer must call `checkAuth`.
+ * `mixedCluster` is true if the cluster may include real etcd members.
+ */
+export function isCheckedWhenCommitted(request: ClientRequest | RaftRequest, mixedCluster = false): boolean {
+  if (request.kind === 'txn') return !mixedCluster;
   return isRequestOp(request) || isAuthRequest(request);
 }
 
@@ -155,8 +167,8 @@ function checkDeleteRange(
 }
 
 /**
- * All of a txn, whichever branch is chosen: the answer tells which one was, so a compare reads its keys. Nested txns count with
- * everything in them (CVE-2026-33343).
+ * Checks both branches and all nested txns (CVE-2026-33343). A compare needs read permission, because the
+ * response reveals which branch ran.
  */
 function checkTxn(
   auth: AuthStore,
@@ -164,7 +176,7 @@ function checkTxn(
   txn: TxnRequest,
   leaseKeys: LeaseKeys,
 ): AuthErrorName | null {
-  // Many puts may name one lease with many keys, which are the same each time.
+  // Many puts may use the same large lease. Check its keys only once.
   const seen = new Set<LeaseId | null>();
   const keysOnce: LeaseKeys = (lease) => {
     if (seen.has(lease)) return [];
@@ -186,8 +198,8 @@ function checkTxn(
   return null;
 }
 
-/** The keys that the txn itself names, not what hangs on its puts, nor the txns in it. */
-function checkOwnKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): AuthErrorName | null {
+/** Checks only the txn's top-level keys. Ignores nested txns, and the `lease` and `prev_kv` of puts. */
+function checkTopLevelKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): AuthErrorName | null {
   const outermost = (ops: readonly RequestOp[]): RequestOp[] =>
     ops.flatMap((op): RequestOp[] => {
       if (op.kind === 'txn') return [];
@@ -198,8 +210,8 @@ function checkOwnKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): 
 }
 
 /**
- * When a lease ends, its keys are deleted. So who revokes it must be allowed to write all of them, and who attaches a key to it
- * as well: the key would last as long as others decide.
+ * Requires write permission on every key attached to the lease. Revoking a lease deletes those keys.
+ * Attaching a key needs the same permission, because the key then shares their lifetime.
  */
 function checkLeasePuts(
   auth: AuthStore,
@@ -229,8 +241,9 @@ function checkLeaseReads(
 }
 
 /**
- * Before the request is proposed: the password gives way to its hash, so that no log holds it and all members store one hash. `passwordFor34`
- * says what stands beside that for members of etcd 3.4, empty for nothing.
+ * Replaces the password with its hash before the request is proposed. This keeps the password out of the log
+ * and makes all members store the same hash. `passwordFor34` returns the plaintext to include for etcd 3.4
+ * members, or the empty string to include none.
  */
 export function withHashedPassword(
   auth: AuthStore,
@@ -254,17 +267,19 @@ export function withHashedPassword(
   return request;
 }
 
-/** Does one committed request that `checkAuth` allowed. The header carries the key-value store's revision, given here. */
+/**
+ * Applies a committed auth request that `checkAuth` allowed. `revision` is the MVCC revision for the header.
+ */
 export function applyAuthRequest(auth: AuthStore, request: AuthRequest, revision: number): ClientResponse {
   const header = revisionHeader(revision);
   switch (request.kind) {
     case 'user_get':
-      return answer(auth.userGet(request.user_get.name), (roles) => ({
+      return toResponse(auth.userGet(request.user_get.name), (roles) => ({
         kind: 'user_get',
         user_get: { header, roles },
       }));
     case 'role_get':
-      return answer(auth.roleGet(request.role_get.role), (perm) => ({
+      return toResponse(auth.roleGet(request.role_get.role), (perm) => ({
         kind: 'role_get',
         role_get: { header, perm },
       }));
@@ -273,15 +288,15 @@ export function applyAuthRequest(auth: AuthStore, request: AuthRequest, revision
     case 'role_list':
       return { kind: 'role_list', role_list: { header, roles: auth.roleList() } };
     default: {
-      const error = change(auth, request);
+      const error = applyMutation(auth, request);
       if (error !== null) return errors[error];
       return { kind: request.kind, [request.kind]: { header } } as unknown as ClientResponse;
     }
   }
 }
 
-function answer<Value>(found: AuthAnswer<Value>, respond: (value: Value) => ClientResponse): ClientResponse {
-  return found.kind === 'refused' ? errors[found.error] : respond(found.value);
+function toResponse<Value>(result: AuthResult<Value>, respond: (value: Value) => ClientResponse): ClientResponse {
+  return result.kind === 'refused' ? errors[result.error] : respond(result.value);
 }
 
 type AuthMutation = Exclude<
@@ -289,7 +304,7 @@ type AuthMutation = Exclude<
   { readonly kind: 'user_get' | 'user_list' | 'role_get' | 'role_list' }
 >;
 
-function change(auth: AuthStore, request: AuthMutation): AuthErrorName | null {
+function applyMutation(auth: AuthStore, request: AuthMutation): AuthErrorName | null {
   switch (request.kind) {
     case 'auth_enable':
       return auth.enable();
@@ -327,12 +342,14 @@ function change(auth: AuthStore, request: AuthMutation): AuthErrorName | null {
   }
 }
 
-/** An entry that a 3.4 proposed holds the password itself; then the hash is made here, with a salt of this member's own. */
+/**
+ * An entry proposed by etcd 3.4 holds the plaintext password. Each member then hashes it with its own salt.
+ */
 function passwordHash(auth: AuthStore, request: UserAddRequest | UserChangePasswordRequest): ByteString {
   const { password, hashedPassword } = request;
   if (hashedPassword === undefined || hashedPassword.length === 0) {
     return auth.hashPassword(password ?? emptyByteString);
   }
-  // What is no base64 is no hash either: nobody can sign in with it, on any member.
+  // Invalid base64 becomes an empty hash, which matches no password on any member.
   return decodeBase64(hashedPassword) ?? emptyByteString;
 }

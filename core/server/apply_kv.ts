@@ -1,9 +1,10 @@
 /**
- * Ranges, puts, deletes and transactions, done on the store. They depend on the store, the leases and the request alone, never on the
- * member, its clock or chance.
+ * Executes ranges, puts, deletes and transactions on the store. The result depends only on the store, the
+ * leases and the request, never on the member, its clock or randomness.
  *
- * A transaction is planned before it is done: all branches, nested ones too, are chosen by the state before it, and every step is checked.
- * After that nothing can fail, so that it happens as a whole, in one revision, or not at all.
+ * A transaction is planned before it runs. All branches, including nested ones, are chosen from the state
+ * before the transaction, and every step is validated. No step can fail after that, so the transaction is
+ * atomic and takes one revision.
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import type {
@@ -25,14 +26,15 @@ import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
 import { assert, assertDefined, unreachable } from '../base/assert.ts';
 import { compareNumbers, compareStrings, emptyByteString } from '../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
-import { answerBytesMax } from '../limits.ts';
+import { rangeResponseBytesMax } from '../limits.ts';
 import { keyRange, KeySet, type KeyValue, type LeaseId, noLease } from '../store/mvcc/revision.ts';
 import { checkRevision, type ReadView } from '../store/mvcc/state.ts';
 import type { MvccStore, WriteTxn } from '../store/mvcc/store.ts';
 
 /**
- * Does one committed request. An error leaves the store as it was. Headers carry the revision alone; `withMember` completes them. If nobody
- * here waits for the answer, what only the answer needs is not read.
+ * Executes one committed request. A request that fails validation leaves the store unchanged. Response
+ * headers hold only the revision; `withMember` fills in the rest. If `isAwaited` is false, a txn skips the
+ * reads that only its response needs.
  */
 export function applyRequest(
   store: MvccStore,
@@ -56,7 +58,7 @@ export function applyRequest(
   return response;
 }
 
-/** The leases a put may attach to. A ReadonlySet of ids is one. */
+/** The leases that a put may attach to. A ReadonlySet of ids satisfies this interface. */
 interface LeaseSet {
   has(lease: LeaseId): boolean;
 }
@@ -68,8 +70,8 @@ const noLeases: LeaseSet = { has: () => false };
 function applyRange(store: MvccStore, range: RangeRequest): ClientResponse {
   const error = checkRevision(store, range.revision ?? 0);
   if (error !== null) return revisionErrors[error];
-  const answer = executeRange(store, range);
-  return pairsBytes(answer.kvs) > answerBytesMax ? errors.answerTooLarge : { kind: 'range', range: answer };
+  const response = executeRange(store, range);
+  return pairsBytes(response.kvs) > rangeResponseBytesMax ? errors.responseTooLarge : { kind: 'range', range: response };
 }
 
 const revisionErrors: { readonly [Error in 'compacted' | 'future']: ErrorResponse } = {
@@ -77,10 +79,10 @@ const revisionErrors: { readonly [Error in 'compacted' | 'future']: ErrorRespons
   future: errors.futureRevision,
 };
 
-/** Answers a range whose revision is readable. */
+/** Executes a range. The caller has checked that its revision is readable. */
 function executeRange(view: ReadView, request: RangeRequest): RangeResponse {
   const limit = Math.max(request.limit ?? 0, 0);
-  // What filters and sorts needs all pairs; else one more than the limit tells whether there are more.
+  // Filtering and sorting need all pairs. Otherwise fetch limit + 1 pairs to compute `more`.
   const needsAll = (request.sort_order ?? 'NONE') !== 'NONE' || hasFilter(request);
   const found = view.range(keyRange(request.key, request.range_end), {
     revision: request.revision ?? 0,
@@ -99,7 +101,7 @@ function executeRange(view: ReadView, request: RangeRequest): RangeResponse {
   };
 }
 
-/** What a pair takes in an answer besides key and value: small ones are as dear as large ones. */
+/** Per-pair overhead in a response, so that many small pairs also count towards the size limit. */
 const pairOverheadBytes = 64;
 
 function pairsBytes(kvs: readonly KeyValue[]): number {
@@ -124,19 +126,19 @@ function passes(kv: KeyValue, request: RangeRequest): boolean {
   );
 }
 
-/** Both bounds are inclusive; 0 is no bound. */
+/** Both bounds are inclusive. 0 means unbounded. */
 function within(revision: number, min = 0, max = 0): boolean {
   return (min === 0 || revision >= min) && (max === 0 || revision <= max);
 }
 
 /**
- * A target other than the key sorts ascending even if no order is asked for, but, as in etcd, after the limit was applied. Ties stay in
- * key order either way; etcd leaves them open above a dozen pairs.
+ * Sorts in place. A target other than KEY sorts ascending even without a sort order, but as in etcd only
+ * after the limit was applied. Ties keep key order; etcd's tie order is unspecified above a dozen pairs.
  */
 function sortPairs(kvs: KeyValue[], request: RangeRequest): void {
   const target = request.sort_target ?? 'KEY';
   const order = request.sort_order ?? 'NONE';
-  // An order without a name is none, though the limit is applied after it.
+  // An unknown order or target (a raw enum number) leaves the pairs unsorted.
   if (typeof order === 'number' || typeof target === 'number') return;
   if (order === 'NONE' && target === 'KEY') return;
   const sign = order === 'DESCEND' ? -1 : 1;
@@ -166,7 +168,7 @@ function withoutValue(kv: KeyValue): KeyValue {
 
 // --- puts and deletes
 
-/** Why a put of its own can't be done, or null. The lease comes first, which decides the error if both fail, as in etcd. */
+/** Returns the error for a standalone put, or null. As in etcd, the lease is checked before the key. */
 function checkPut(view: ReadView, put: PutRequest, leases: LeaseSet): ErrorResponse | null {
   return checkLease(put, leases) ?? checkKept(put, () => keyExists(view, put));
 }
@@ -176,7 +178,7 @@ function checkLease(put: PutRequest, leases: LeaseSet): ErrorResponse | null {
   return lease === noLease || leases.has(lease) ? null : errors.leaseNotFound;
 }
 
-/** A put that keeps the value or the lease needs a pair to keep it from. */
+/** A put with `ignore_value` or `ignore_lease` requires the key to exist. */
 function checkKept(put: PutRequest, exists: () => boolean): ErrorResponse | null {
   const keeps = put.ignore_value === true || put.ignore_lease === true;
   return keeps && !exists() ? errors.keyNotFound : null;
@@ -191,7 +193,7 @@ function applyPut(txn: WriteTxn, request: PutRequest): PutResponse {
   const keepsSomething = request.ignore_value === true || request.ignore_lease === true;
   const before: KeyValue | undefined =
     keepsSomething || request.prev_kv === true ? txn.range(keyRange(request.key)).kvs[0] : undefined;
-  const kept = keepsSomething ? assertDefined(before, 'the pair of which a put keeps a part') : undefined;
+  const kept = keepsSomething ? assertDefined(before, 'the existing pair for a put with ignore_value or ignore_lease') : undefined;
   const value = request.ignore_value === true ? kept?.value : request.value;
   const lease = request.ignore_lease === true ? kept?.lease : request.lease;
   const revision = txn.put(request.key, value ?? emptyByteString, lease ?? noLease);
@@ -206,7 +208,7 @@ function applyDeleteRange(txn: WriteTxn, request: DeleteRangeRequest): DeleteRan
   return { header: revisionHeader(txn.currentRevision), deleted, prev_kvs };
 }
 
-// --- transactions: planned, checked, done
+// --- transactions: plan, validate, execute
 
 function applyTxn(
   store: MvccStore,
@@ -224,15 +226,16 @@ function applyTxn(
   const txn = store.write();
   const response = runTxn(txn, plan, isAwaited);
   const revision = txn.end();
-  if (response === null) return errors.answerTooLarge;
+  if (response === null) return errors.responseTooLarge;
   return { kind: 'txn', txn: { ...response, header: revisionHeader(revision) } };
 }
 
 /**
- * A txn with all its branches chosen: what it does, in order, and where each txn in it begins and ends. A log may hold txns in txns of any
- * depth, so none of this calls itself.
+ * A txn with all branches chosen, flattened into steps. `begin` and `end` delimit each txn. The log may hold
+ * arbitrarily deep nesting, so no code here recurses.
  *
- *     if a then { put x, if b then { get y } else { get z }, put v }      begin a, put x, begin b, get y, end, put v, end
+ *     if a then { put x, if b then { get y } else { get z }, put v }
+ *     -> begin a, put x, begin b, get y, end, put v, end
  */
 type TxnPlan = readonly TxnStep[];
 
@@ -245,7 +248,10 @@ type TxnStep =
 
 const endStep: TxnStep = { kind: 'end' };
 
-/** Chooses every branch, nested ones too, by the state before the txn: no compare sees the txn's own changes. */
+/**
+ * Chooses every branch, including nested ones, from the state before the txn. No compare sees the txn's own
+ * writes.
+ */
 function planTxn(view: ReadView, txn: TxnRequest): TxnPlan {
   const steps: TxnStep[] = [];
   const open: { readonly chosen: readonly RequestOp[]; next: number }[] = [];
@@ -266,11 +272,11 @@ function planTxn(view: ReadView, txn: TxnRequest): TxnPlan {
   return steps;
 }
 
-/** True if every key of the compare's range satisfies it. */
+/** Whether every key in the compare's range satisfies the compare. */
 function holds(view: ReadView, compare: Compare): boolean {
   const { kvs } = view.range(keyRange(compare.key, compare.range_end));
   if (kvs.length > 0) return kvs.every((kv) => pairHolds(compare, kv));
-  // A missing key has no value to compare, not even with the empty one; its numbers are zero.
+  // For a missing key, every VALUE compare fails and the numeric fields are zero.
   return compare.target !== 'VALUE' && pairHolds(compare, { ...absent, key: compare.key });
 }
 
@@ -287,7 +293,7 @@ function pairHolds(compare: Compare, kv: KeyValue): boolean {
   return resultHolds(compare.result, compareOperand(compare, kv));
 }
 
-/** Negative, zero or positive as the pair's field is below, at or above the given operand. */
+/** Negative, zero or positive if the pair's field is less than, equal to or greater than the operand. */
 function compareOperand(compare: Compare, kv: KeyValue): number {
   switch (compare.target) {
     case 'VERSION':
@@ -321,13 +327,14 @@ function resultHolds(result: CompareResult, sign: number): boolean {
 }
 
 /**
- * Why the chosen path can't be done, or null. Once this returned null every step succeeds, so a txn is done as a whole or not
- * at all. Puts are checked before ranges, which decides the error if both fail, as in etcd.
+ * Returns the first error in the plan, or null. After null every step succeeds, which makes the txn atomic.
+ * As in etcd, puts are checked before ranges.
  */
 function checkPlan(view: ReadView, plan: TxnPlan, leases: LeaseSet): ErrorResponse | null {
   let deleted: KeySet | null = null;
   for (const step of plan) {
-    // `validateRequest` refuses a txn that deletes and puts a key, but an entry that a real etcd has proposed may hold one.
+    // `validateRequest` rejects a txn that deletes and puts the same key, but an entry proposed by a real
+    // etcd may contain one.
     if (step.kind === 'delete_range')
       (deleted ??= new KeySet()).add(keyRange(step.delete_range.key, step.delete_range.range_end));
     if (step.kind !== 'put') continue;
@@ -342,14 +349,17 @@ function checkPlan(view: ReadView, plan: TxnPlan, leases: LeaseSet): ErrorRespon
   return null;
 }
 
-/** Why a put inside a txn can't be done, or null. Here the key comes before the lease. `exists`: whether it will be there at its turn. */
+/**
+ * Returns the error for a put inside a txn, or null. Here the key is checked before the lease. `exists`
+ * returns whether the key will exist when the put runs.
+ */
 function checkTxnPut(put: PutRequest, leases: LeaseSet, exists: () => boolean): ErrorResponse | null {
   return checkKept(put, exists) ?? checkLease(put, leases);
 }
 
 /**
- * Why a range inside a txn can't be done, or null. Unlike a range of its own, it takes 0 alone for "now"; a negative revision
- * below the compact revision counts as compacted.
+ * Returns the error for a range inside a txn, or null. Unlike in a standalone range, only 0 means the current
+ * revision. A negative revision below the compact revision counts as compacted.
  */
 function checkTxnRange(view: ReadView, range: RangeRequest): ErrorResponse | null {
   const revision = range.revision ?? 0;
@@ -358,22 +368,25 @@ function checkTxnRange(view: ReadView, range: RangeRequest): ErrorResponse | nul
 }
 
 /**
- * Does the steps of a plan that `checkPlan` allowed. Only the outermost txn's header has a revision, filled by the caller. Null: all is
- * done, but the answer would be too large.
+ * Executes a plan that `checkPlan` accepted. The caller sets the revision in the outermost header. Returns
+ * null if the response would be too large; the writes are applied even then.
  */
 function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse | null {
-  let bytesLeft = isAwaited ? answerBytesMax : -1;
-  /** Expensive ranges since the last write, by request. Repeating one costs neither a scan nor a copy. */
+  let bytesLeft = isAwaited ? rangeResponseBytesMax : -1;
+  /**
+   * Results of expensive ranges since the last write, keyed by request, so that a repeat needs no scan or
+   * copy.
+   */
   let reusable: Map<string, { readonly response: ResponseOp; readonly bytes: number }> | undefined;
   const outermost: ResponseOp[] = [];
-  /** Of the txns that have begun, the innermost last. */
+  /** Stack of the response lists of open txns, innermost last. */
   const open = [outermost];
-  const answer = (response: ResponseOp): void => void open.at(-1)?.push(response);
+  const addResponse = (response: ResponseOp): void => void open.at(-1)?.push(response);
   for (const step of plan) {
     if (step.kind === 'begin') {
       const { succeeded } = step;
       const responses: ResponseOp[] = [];
-      answer({ kind: 'txn', txn: { header: revisionHeader(0), succeeded, responses } });
+      addResponse({ kind: 'txn', txn: { header: revisionHeader(0), succeeded, responses } });
       open.push(responses);
     } else if (step.kind === 'end') open.pop();
     else {
@@ -385,29 +398,29 @@ function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse |
       if (response.kind === 'range' && bytes + response.range.count * pairOverheadBytes > reusedBytesMin)
         (reusable ??= new Map()).set(JSON.stringify(step), { response, bytes });
       bytesLeft -= bytes;
-      answer(response);
+      addResponse(response);
     }
   }
   const [whole] = outermost;
-  assert(whole?.kind === 'txn', 'a plan is one txn');
+  assert(whole?.kind === 'txn', 'a plan must have one outermost txn');
   return isAwaited && bytesLeft < 0 ? null : whole.txn;
 }
 
-/** A range that scans or returns less than this is not worth remembering. */
+/** Ranges that scan or return fewer bytes than this are not cached. */
 const reusedBytesMin = 64 * 1024;
 
 type WorkStep = Exclude<TxnStep, { readonly kind: 'begin' | 'end' }>;
 
-/** `isTold`: its answer is wanted; without that only changes are made. */
-function runStep(txn: WriteTxn, step: WorkStep, isTold: boolean): ResponseOp | null {
-  if (step.kind === 'range') return isTold ? { kind: 'range', range: executeRange(txn, step.range) } : null;
+/** Executes one step. If `needsResponse` is false, it skips reads and performs only writes. */
+function runStep(txn: WriteTxn, step: WorkStep, needsResponse: boolean): ResponseOp | null {
+  if (step.kind === 'range') return needsResponse ? { kind: 'range', range: executeRange(txn, step.range) } : null;
   if (step.kind === 'put') {
-    const put = isTold || step.put.prev_kv !== true ? step.put : { ...step.put, prev_kv: false };
+    const put = needsResponse || step.put.prev_kv !== true ? step.put : { ...step.put, prev_kv: false };
     return { kind: 'put', put: applyPut(txn, put) };
   }
   const { delete_range } = step;
   const request =
-    isTold || delete_range.prev_kv !== true ? delete_range : { ...delete_range, prev_kv: false };
+    needsResponse || delete_range.prev_kv !== true ? delete_range : { ...delete_range, prev_kv: false };
   return { kind: 'delete_range', delete_range: applyDeleteRange(txn, request) };
 }
 
@@ -419,16 +432,16 @@ function pairsIn(response: ResponseOp): readonly KeyValue[] {
   return response.kind === 'delete_range' ? response.delete_range.prev_kvs : noPairs;
 }
 
-/** Whether it is an answer about keys, which `answerBytes` can weigh. */
-export function isOfKeys(response: ClientResponse): response is ResponseOp {
+/** Whether this is a key-value response, which `responseSizeBytes` can measure. */
+export function isKvResponse(response: ClientResponse): response is ResponseOp {
   const { kind } = response;
   return kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
 }
 
-/** What an answer weighs, with all txns in it. */
-export function answerBytes(answer: ResponseOp): number {
+/** Estimated size of the pairs in a response, including nested txns. */
+export function responseSizeBytes(outermost: ResponseOp): number {
   let bytes = 0;
-  const open = [answer];
+  const open = [outermost];
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     if (next.kind === 'txn') for (const response of next.txn.responses) open.push(response);
     else bytes += pairsBytes(pairsIn(next));
@@ -436,7 +449,7 @@ export function answerBytes(answer: ResponseOp): number {
   return bytes;
 }
 
-/** Only with the planted bug: what can be done of a txn that can't be done. */
+/** For an injected bug: applies the puts of a txn that failed validation. */
 function putSome(store: MvccStore, steps: TxnPlan): void {
   const txn = store.write();
   for (const step of steps) {

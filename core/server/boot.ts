@@ -1,11 +1,12 @@
 /**
- * How a member starts: from what its disk holds, or as a new one.
+ * Starts a member, either by recovering from its data directory or by bootstrapping a new one.
  *
- *     member/wal/      the log, with records of snapshots and the hard state (term, vote, commit)
- *     member/snap/     *.snap: what a snapshot covers; *.snap.db: backends that came from the leader; db: the backend
+ *     member/wal/      the WAL: entries, snapshot records and the hard state (term, vote, commit)
+ *     member/snap/     *.snap: snapshot metadata; *.snap.db: backends from the leader; db: the backend
  *
- * The newest snapshot that the log knows decides where the log is read from. The backend must not be older than that snapshot: if it is, a
- * crash came between the receipt of a newer one and its taking effect, and that one takes its place (etcd: bootstrap).
+ * The WAL is replayed from the newest snapshot that it has a record of. The backend must be at least as new
+ * as that snapshot. If it is older, the member crashed between receiving a snapshot and installing it, and
+ * the received backend replaces it (etcd: bootstrap).
  */
 import { fromBytes, toText } from '../base/bytes.ts';
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
@@ -30,13 +31,13 @@ import { BackendError } from '../storage/backend/page.ts';
 import { SnapDbs } from '../storage/snap/snap_db.ts';
 import { Publisher, type SnapError, Snapshotter } from '../storage/snap/snapshotter.ts';
 import { WalError } from '../storage/wal/record.ts';
-import { noSnapshot, openWal, type Recovered, validSnapshots } from '../storage/wal/recover.ts';
+import { noSnapshot, openWal, type RecoveredWal, validSnapshots } from '../storage/wal/recover.ts';
 import { Wal, walExists, type WalOptions } from '../storage/wal/wal.ts';
 import { clusterVersion } from '../version.ts';
 import type { MemberConfig } from './config.ts';
 import {
   type EtcdPorts,
-  nobodyToken,
+  ignoredToken,
   Owner,
   publisherStepToken,
   type Tokens,
@@ -44,8 +45,8 @@ import {
 } from './ports.ts';
 import { clusterVersionName, encodeMember } from './state.ts';
 
-/** What a member has when it has read its disk. */
-export interface Booted {
+/** The components of a member after it has read its data directory. */
+export interface BootResult {
   readonly node: RawNode;
   readonly storage: MemoryStorage;
   readonly wal: Wal;
@@ -53,33 +54,38 @@ export interface Booted {
   readonly snapshotter: Snapshotter;
   readonly snapDbs: SnapDbs;
   readonly backend: Backend;
-  /** Where the log starts, null for its first entry. */
+  /** The snapshot that the log starts after, or null if the log starts at its first entry. */
   readonly snapshot: Snapshot | null;
-  /** A received backend took the place of an older one: a crash had come between its receipt and its taking effect. */
+  /**
+   * True if the member had crashed before installing a received backend, and installed it during this boot.
+   */
   readonly backendReplaced: boolean;
-  /** False at the first start. */
+  /** False on the first start. */
   readonly recovered: boolean;
-  /** Entries of the log that was found, empty at the first start. */
+  /** The entries recovered from the WAL. Empty on the first start. */
   readonly entries: readonly Entry[];
-  /** Bytes of a torn tail that were cut off. */
+  /** Size of the torn WAL tail that was truncated. */
   readonly cutBytes: number;
-  /** Snapshot files that could not be trusted. */
+  /** Errors for snapshot files that were skipped as corrupt. */
   readonly broken: readonly SnapError[];
 }
 
-/** A start needs neither time nor others. */
+/** Booting needs neither the clock nor the network. */
 type BootPorts = Pick<EtcdPorts, 'disk' | 'random' | 'log'>;
 
-/** The parts of the snapshot directory. */
-type SnapParts = Pick<Booted, 'publisher' | 'snapshotter' | 'snapDbs'>;
+/** The components that manage the snapshot directory. */
+type SnapParts = Pick<BootResult, 'publisher' | 'snapshotter' | 'snapDbs'>;
 
-/** Starts from what the disk holds, else as a new member. Throws WalError, SnapError, BackendError and DiskError. */
+/**
+ * Recovers from disk if a WAL exists, otherwise bootstraps. Throws WalError, SnapError, BackendError or
+ * DiskError.
+ */
 export function bootMember(
   config: MemberConfig,
   ports: BootPorts,
   tokens: Tokens,
   consistentIndex: ConsistentIndex,
-): Booted {
+): BootResult {
   const { disk } = ports;
   disk.makeDirectory(memberDirectory);
   disk.makeDirectory(snapDirectory);
@@ -92,7 +98,8 @@ export function bootMember(
   const booted = walExists(disk, walDirectory)
     ? restart(config, ports, tokens, parts, consistentIndex)
     : firstStart(config, ports, tokens, parts, consistentIndex);
-  // The log waits for these before it takes anything: a folder's own name is durable before anything in it is counted on.
+  // The WAL waits for these syncs before it writes. A directory must be durable before the files in it can
+  // be.
   for (const folder of ['', memberDirectory]) booted.wal.step(() => disk.syncDirectory(folder, walStepToken));
   return booted;
 }
@@ -103,10 +110,10 @@ function firstStart(
   tokens: Tokens,
   parts: SnapParts,
   consistentIndex: ConsistentIndex,
-): Booted {
+): BootResult {
   const { disk } = ports;
   const backend = openBackend(disk, tokens, consistentIndex, config);
-  refuseOrphan(consistentIndex);
+  rejectOrphanBackend(consistentIndex);
   const metadata = encodeMetadata({ node: config.id, cluster: config.clusterId }, config.ids);
   const wal = Wal.create(disk, walDirectory, metadata, walOptions(config));
   const storage = new MemoryStorage();
@@ -128,10 +135,10 @@ function restart(
   tokens: Tokens,
   parts: SnapParts,
   consistentIndex: ConsistentIndex,
-): Booted {
+): BootResult {
   const { disk } = ports;
   const { snapshot, broken } = parts.snapshotter.loadNewest(validSnapshots(disk, walDirectory, config.bugs));
-  // Before the backend is opened, which may begin a file under a name that counts as a leftover.
+  // Do this before opening the backend, which may create a temporary file that looks like an orphan.
   parts.snapDbs.removeOrphans(snapshot?.metadata.index ?? 0);
   const { backend, replaced } = recoverBackend(
     disk,
@@ -141,11 +148,11 @@ function restart(
     parts.snapDbs,
     config,
   );
-  refuseNewer(backend);
+  rejectDowngrade(backend);
   const recovered = openWal(disk, walDirectory, snapshot?.metadata ?? noSnapshot, walOptions(config));
   checkOwner(config, recovered.metadata);
   const storage = new MemoryStorage();
-  const { wal, cutBytes } = recovered;
+  const { wal, truncatedBytes: cutBytes } = recovered;
   const found = {
     ...parts,
     snapshot,
@@ -158,17 +165,17 @@ function restart(
     backend,
   };
   if (isEmptyHardState(recovered.hardState)) {
-    // The first save was torn before its hard state: it never counted, and the members it would commit are not known.
-    refuseOrphan(consistentIndex);
+    // The first WAL write was torn before its hard state. Nothing was committed, so start as a new member.
+    rejectOrphanBackend(consistentIndex);
     return { ...found, node: newMember(config, ports, storage), entries: [] };
   }
   const { hardState, entries } = config.forceNewCluster
-    ? aloneFromNowOn(config, recovered, snapshot)
+    ? forceStandalone(config, recovered, snapshot)
     : recovered;
   restore(
     storage,
     snapshot,
-    { ...hardState, commit: committedOf(hardState, consistentIndex, entries) },
+    { ...hardState, commit: recoverCommitIndex(hardState, consistentIndex, entries) },
     entries,
   );
   return { ...found, node: newNode(config, ports, storage), entries };
@@ -184,10 +191,11 @@ function walOptions({
 }
 
 /**
- * What was applied was committed, also if the hard state that said so was not synced. Without this a leader whose state is ahead of its
- * commit index could name no snapshot, and a follower that needs one to acknowledge anything would never let it go on.
+ * Returns the commit index to restart with. An applied entry was committed, even if the hard state that
+ * recorded this was not synced. Without this, a leader whose backend is ahead of its commit index could not
+ * send a snapshot, and would be stuck if its quorum depends on a follower that needs one.
  */
-function committedOf(
+function recoverCommitIndex(
   { commit }: HardState,
   { position }: ConsistentIndex,
   entries: readonly Entry[],
@@ -207,8 +215,11 @@ function restore(
   storage.append(entries);
 }
 
-/** A cluster that has agreed on a later version writes what this one would pass over (etcd: mustDetectDowngrade). */
-function refuseNewer(backend: Backend): void {
+/**
+ * Throws if the cluster version is newer than this build, which would ignore newer kinds of entries (etcd:
+ * mustDetectDowngrade).
+ */
+function rejectDowngrade(backend: Backend): void {
   const tx = backend.lock();
   const stored = tx.get(Buckets.cluster, clusterVersionName);
   backend.unlock();
@@ -217,21 +228,27 @@ function refuseNewer(backend: Backend): void {
   throw new BackendError('newerVersion', -1, `a cluster of version ${clusterVersion} at most`, found, dbPath);
 }
 
-/** 3.4.0 is 3004; 0 for what is no version. */
+/** Encodes major and minor version as a number: 3.4.0 becomes 3004. Returns 0 for an invalid version. */
 function releaseOf(text: string): number {
   const [, major = 0, minor = 0] = /^(\d+)\.(\d+)\./.exec(text) ?? [];
   return Number(major) * 1000 + Number(minor);
 }
 
-/** A state without the log that led to it: the log was lost, and with it what this member promised. */
-function refuseOrphan(consistentIndex: ConsistentIndex): void {
+/**
+ * Throws if the backend has applied entries but there is no log. The member has then lost its votes and the
+ * entries that it acknowledged.
+ */
+function rejectOrphanBackend(consistentIndex: ConsistentIndex): void {
   const { index } = consistentIndex.position;
   if (index === 0) return;
   const found = `a backend at entry ${index}`;
   throw new WalError('gap', walDirectory, 0, 'the log that led to the backend', found);
 }
 
-/** A member that never counted: one of the first, or one that was added to a cluster and knows nobody yet. */
+/**
+ * Creates the Raft node of a new member. An initial member bootstraps the configuration; a joining member
+ * starts with none.
+ */
 function newMember(config: MemberConfig, ports: BootPorts, storage: MemoryStorage): RawNode {
   return config.joins ? newNode(config, ports, storage) : bootstrapped(config, ports, storage);
 }
@@ -260,7 +277,7 @@ function newNode(config: MemberConfig, ports: BootPorts, storage: MemoryStorage)
     inflightMessagesMax: config.inflightMessagesMax,
     checkQuorum,
     preVote: config.preVote,
-    // Clocks drift and processes stand still: etcd does not read by leases either.
+    // Lease-based reads are unsafe under clock drift and process pauses. etcd does not use them either.
     readOnlyOption: bugs.has('lease-reads') || !checkQuorum ? 'leaseBased' : 'safe',
     ids: config.ids,
     random: ports.random,
@@ -269,7 +286,7 @@ function newNode(config: MemberConfig, ports: BootPorts, storage: MemoryStorage)
   });
 }
 
-// --- where things are, and whose they are
+// --- data directory layout and ownership
 
 /** etcd's layout of a member's data directory. */
 export const memberDirectory = 'member';
@@ -286,7 +303,7 @@ function checkOwner(config: MemberConfig, metadata: Uint8Array): void {
   throw new WalError('metadataConflict', walDirectory, 0, expected, name(owner.node, owner.cluster));
 }
 
-/** Whose log a WAL is (etcdserverpb.Metadata). Both ids have 64 bits in a real etcd. */
+/** The member and cluster that a WAL belongs to (etcdserverpb.Metadata). Both ids are 64-bit in etcd. */
 interface Metadata {
   readonly node: NodeId;
   readonly cluster: bigint;
@@ -317,32 +334,32 @@ function decodeMetadata(bytes: Uint8Array, ids: NodeIdTable): Metadata {
 /** The part of a member's configuration that its backend needs. */
 type BackendSettings = Pick<MemberConfig, 'pageBytes' | 'batchOperationsMax' | 'failpoint' | 'bugs'>;
 
-/** Opens the member's backend, or makes one, with all of etcd's buckets in it. Throws BackendError and DiskError. */
+/** Opens or creates the backend with all of etcd's buckets. Throws BackendError or DiskError. */
 function openBackend(
   disk: Disk,
   tokens: Tokens,
   consistentIndex: ConsistentIndex,
   settings: BackendSettings,
 ): Backend {
-  const backend = openUnknown(disk, tokens, consistentIndex, settings);
+  const backend = openWithoutPosition(disk, tokens, consistentIndex, settings);
   loadPosition(consistentIndex, backend);
   return backend;
 }
 
-/** The position in the log goes with the backend. */
+/** Loads the consistent index from the backend. */
 export function loadPosition(consistentIndex: ConsistentIndex, backend: Backend): void {
   const view = backend.read();
   consistentIndex.load(view);
   view.end();
 }
 
-function openUnknown(
+function openWithoutPosition(
   disk: Disk,
   tokens: Tokens,
   hooks: ConsistentIndex,
   { pageBytes, batchOperationsMax, failpoint, bugs }: BackendSettings,
 ): Backend {
-  // Each gets a token of its own: what is under way for one that was replaced is no concern of the next.
+  // Each backend gets its own token, so that it ignores syncs still in flight for the backend it replaced.
   const stepToken = tokens.next(Owner.backend);
   const backend = Backend.open(disk, dbPath, {
     stepToken,
@@ -359,9 +376,9 @@ function openUnknown(
 }
 
 /**
- * Opens the backend that goes with the snapshot from which the member starts. If the one that is there is older, a crash came
- * between the receipt of the snapshot and its taking effect: the received one takes its place (etcd: recoverSnapshotBackend).
- * Throws SnapError if there is none.
+ * Opens the backend for the snapshot that the member starts from. If the existing backend is older, the
+ * member crashed before installing the snapshot, and the received backend replaces it (etcd:
+ * recoverSnapshotBackend). Throws SnapError if the received backend is missing.
  */
 function recoverBackend(
   disk: Disk,
@@ -382,7 +399,10 @@ function recoverBackend(
   return { backend: replacement, replaced: true };
 }
 
-/** Puts the backend received at `path` into the place of another, which is closed. Its position is to be loaded before anything else. */
+/**
+ * Closes `backend` and replaces it with the one received at `path`. Call `loadPosition` on the result before
+ * using it.
+ */
 export function replaceBackend(
   disk: Disk,
   tokens: Tokens,
@@ -392,28 +412,28 @@ export function replaceBackend(
 ): Backend {
   backend.close();
   disk.rename(path, dbPath);
-  disk.syncDirectory(snapDirectory, nobodyToken);
-  return openUnknown(disk, tokens, consistentIndex, settings);
+  disk.syncDirectory(snapDirectory, ignoredToken);
+  return openWithoutPosition(disk, tokens, consistentIndex, settings);
 }
 
-// --- after the loss of a majority: one member goes on alone
+// --- --force-new-cluster: continue as a single member after quorum loss
 
-/** The log of a member that goes on alone. */
-interface LoneLog {
+/** The log of a member after --force-new-cluster. */
+interface StandaloneLog {
   readonly hardState: HardState;
   readonly entries: readonly Entry[];
 }
 
 /**
- * Drops what is not committed here and commits conf changes that remove everybody else, and add this member if it is not among
- * them; writes them to the log. What others had committed and this member not is lost: only for a majority that never comes back
- * (etcd: restartAsStandaloneNode).
+ * Drops uncommitted entries, then writes and commits conf changes that remove all other members and add this
+ * one if needed (etcd: restartAsStandaloneNode). Entries committed only on other members are lost, so use
+ * this only when the quorum is permanently gone.
  */
-function aloneFromNowOn(config: MemberConfig, recovered: Recovered, snapshot: Snapshot | null): LoneLog {
+function forceStandalone(config: MemberConfig, recovered: RecoveredWal, snapshot: Snapshot | null): StandaloneLog {
   const { hardState, wal } = recovered;
   const committed = recovered.entries.filter(({ index }) => index <= hardState.commit);
   const last = committed.at(-1)?.index ?? snapshot?.metadata.index ?? 0;
-  const added = changesToAlone(config, membersOf(config, snapshot, committed)).map((change, position) =>
+  const added = standaloneConfChanges(config, membersOf(config, snapshot, committed)).map((change, position) =>
     makeEntry(
       hardState.term,
       last + 1 + position,
@@ -443,7 +463,7 @@ function membersOf(
   return members;
 }
 
-function changesToAlone(config: MemberConfig, members: ReadonlySet<NodeId>) {
+function standaloneConfChanges(config: MemberConfig, members: ReadonlySet<NodeId>) {
   const { id, ids } = config;
   const others = [...members].filter((member) => member !== id).sort((a, b) => a - b);
   const changes = others.map((member) => makeConfChange(ConfChangeType.removeNode, member));

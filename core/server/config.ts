@@ -1,4 +1,4 @@
-/** What a member is started with, the defaults, and the places at which a test can end it. */
+/** A member's configuration, its defaults, and the failpoints at which a test can crash it. */
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
 import {
@@ -14,7 +14,7 @@ import { type Failpoint, noFailpoint } from '../ports.ts';
 import { type BackendSite, backendSites } from '../storage/backend/database.ts';
 import { type CompactionSite, compactionSites } from '../store/mvcc/state.ts';
 
-/** A member as the cluster's first start knows it. */
+/** A member of the initial cluster. */
 export interface InitialMember {
   readonly id: NodeId;
   readonly name: string;
@@ -24,45 +24,48 @@ export interface InitialMember {
 export interface MemberConfig extends MemberLimits {
   readonly id: NodeId;
   readonly name: string;
-  /** Where clients find this member; it tells the others. */
+  /** The client URLs that this member publishes to the cluster. */
   readonly clientUrls: readonly string[];
   readonly clusterId: bigint;
-  /** Every member of the cluster at its first start, this one included. */
+  /** All members of the initial cluster, including this one. */
   readonly initialMembers: readonly InitialMember[];
-  /** True: the cluster is there already, and has added this member; it learns everything from the others. */
+  /** True if this member was added to an existing cluster. It then gets all state from the leader. */
   readonly joins: boolean;
-  /** The id for a member that is added with these addresses; as in etcd, never the same twice. */
+  /** Generates the id of a new member with these peer URLs. As in etcd, ids are never reused. */
   readonly newMemberId: (peerUrls: readonly string[], wallNs: bigint) => bigint;
-  /** Serves everything that this member reads and writes, over all its starts. */
+  /** Maps 64-bit member ids to local node ids. The same table is used across restarts. */
   readonly ids: NodeIdTable;
   readonly heartbeatIntervalMs: number;
   readonly electionTicks: number;
-  /** Ask whether an election could be won before the term is raised (etcd --pre-vote). */
+  /** Run a pre-vote round before incrementing the term (etcd --pre-vote). */
   readonly preVote: boolean;
   /**
-   * True: forget the other members and go on alone with what is committed here, as after the loss of a majority (etcd
-   * --force-new-cluster).
+   * Remove all other members and continue with the locally committed entries, to recover from quorum loss
+   * (etcd --force-new-cluster).
    */
   readonly forceNewCluster: boolean;
-  /** Indexes of entries that this member passes over, because it could not apply them. */
+  /** Indexes of entries to skip, to get past entries that this member failed to apply (--skip-entry). */
   readonly skippedEntries: ReadonlySet<number>;
   /** Database size above which writes are refused (etcd --quota-backend-bytes). */
   readonly quotaBytes: number;
   readonly autoCompaction: AutoCompaction;
-  /** Refuse changes of the membership that could cost the quorum (etcd --strict-reconfig-check). */
+  /** Reject membership changes that could cause quorum loss (etcd --strict-reconfig-check). */
   readonly strictReconfiguration: boolean;
-  /** Write the time left of long leases into the log (etcd --experimental-enable-lease-checkpoint). */
+  /** Checkpoint the remaining TTL of long leases to the log (etcd --experimental-enable-lease-checkpoint). */
   readonly leaseCheckpoints: boolean;
-  /** How often, with `leaseCheckpoints` (etcd: the lessor's checkpoint interval). */
+  /** Interval between lease checkpoints, if `leaseCheckpoints` is on. */
   readonly leaseCheckpointMs: number;
-  /** What checkpoints say survives a restart (etcd --experimental-enable-lease-checkpoint-persist). */
+  /** Persist lease checkpoints across restarts (etcd --experimental-enable-lease-checkpoint-persist). */
   readonly persistLeaseCheckpoints: boolean;
-  /** The leader compares the members' data this often; 0: never (etcd --experimental-corrupt-check-time). */
+  /** Interval of the leader's corruption check; 0 disables it (etcd --experimental-corrupt-check-time). */
   readonly corruptCheckMs: number;
-  /** Zeros that are kept behind the end of the log; 0: none. They make a real disk's syncs cheaper (`WalOptions`). */
+  /**
+   * Zero bytes to preallocate after the end of the WAL, which makes fsync cheaper on a real disk
+   * (`WalOptions`). 0 disables preallocation.
+   */
   readonly walPreallocationBytes: number;
   readonly bugs: BugSwitches;
-  /** Called at each place of `failpointSites` that the member passes. */
+  /** Called whenever the member reaches one of `failpointSites`. */
   readonly failpoint: Failpoint<FailpointSite>;
 }
 
@@ -114,8 +117,8 @@ const serviceSites = [
 ] as const;
 
 /**
- * Every place at which a test can end a member, named as etcd's own failpoints, in the order of the code. Where etcd has two places with
- * nothing between them here, there is one.
+ * The failpoints at which a test can crash a member, in code order and with etcd's names. Two etcd failpoints
+ * are merged if detcd does nothing between them.
  */
 export type FailpointSite =
   | (typeof loopSites)[number]
@@ -132,10 +135,10 @@ export const failpointSites: readonly FailpointSite[] = [
   ...serviceSites,
 ];
 
-/** Those of etcd that have no place here, and why. */
+/** etcd's failpoints that detcd does not have, with the reason. */
 export const absentFailpoints: Readonly<Record<string, string>> = {
-  raftDropHeartbeat: 'drops messages instead of ending the process: the network does that to any message',
-  beforeWriteMetaError: 'fails a write instead of ending the process: the disk does that to any write',
+  raftDropHeartbeat: 'drops messages instead of crashing the process: the simulated network can drop any message',
+  beforeWriteMetaError: 'fails a write instead of crashing the process: the simulated disk can fail any write',
 };
 
 export function isFailpointSite(name: string): name is FailpointSite {

@@ -1,9 +1,10 @@
 /**
- * Leases as clients and the leader's clock see them. Which leases there are, the log says; how long one has left, only the leader knows.
+ * Lease requests and lease expiry. The set of leases is replicated through the log, but only the leader
+ * tracks their remaining time.
  *
- * So grants and revokes are entries, while renewals change nothing but the leader's clock: a follower asks the leader for its client. A
- * leader that stood still may have been deposed, and its leases renewed elsewhere: before it renews or revokes, a quorum must have
- * confirmed it.
+ * Grants and revokes are log entries. A renewal changes only the leader's memory, so followers forward
+ * renewals to the leader. A leader that was paused may have been deposed, and its leases renewed by the new
+ * leader. It must confirm its leadership with a quorum before it renews or revokes.
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
@@ -17,14 +18,16 @@ import {
   propose,
   type RequestContext,
   takeExpired,
-  timeoutOf,
+  timeoutErrorOf,
 } from './pending.ts';
-import { type PeerAnswer, type PeerCall, Timer } from './ports.ts';
+import { type PeerResponse, type PeerCall, Timer } from './ports.ts';
 
-/** Clients' requests about leases: grants, renewals, and how long a lease has left. */
+/** Handles lease grant, keep-alive and time-to-live requests. */
 export class LeaseRequests {
   private readonly context: RequestContext;
-  /** About a lease's time, which can't be answered yet: no leader is known, or the lease is just being revoked. */
+  /**
+   * Keep-alive and time-to-live requests to retry, because no leader is known or the lease is being revoked.
+   */
   private waiting: Invocation[] = [];
 
   constructor(context: RequestContext) {
@@ -43,30 +46,31 @@ export class LeaseRequests {
     );
   }
 
-  /** Renews a lease or tells its time, here or through the leader. */
-  time(invocation: Invocation): void {
+  /** Handles a keep-alive or time-to-live request, or forwards it to the leader. */
+  handleTtlRequest(invocation: Invocation): void {
     const { context } = this;
     const { node, ports, reads } = context;
     if (!isLeader(context)) {
-      this.passOn(invocation);
+      this.forwardToLeader(invocation);
       return;
     }
     const appliesAll =
       context.applier.appliedIndex >= node.commitIndex || context.config.bugs.has('renews-before-apply');
-    // A leader that was stalled, or lags behind its own log, may not know yet what became of the lease.
-    if (appliesAll && context.leadsSurely()) this.answer(invocation);
+    // A leader that was paused, or has unapplied entries, may have stale lease state. It waits for a read
+    // index first.
+    if (appliesAll && context.isConfirmedLeader()) this.serveOnLeader(invocation);
     else reads.add(invocation, ports.clock.nowNs());
   }
 
-  /** Answers on the leader, now that it is sure. */
-  answer(invocation: Invocation): void {
+  /** Serves the request on the leader, after its leadership was confirmed. */
+  serveOnLeader(invocation: Invocation): void {
     const { request } = invocation;
     if (request.kind === 'lease_keep_alive') this.renew(invocation, request.lease_keep_alive.ID);
     else if (request.kind === 'lease_time_to_live') {
       const { ID, keys = false } = request.lease_time_to_live;
-      const time = this.timeToLive(ID, keys);
-      if (time.kind === 'refused') this.passOn(invocation);
-      else this.context.respond(invocation, this.responseOf(invocation, time));
+      const result = this.timeToLive(ID, keys);
+      if (result.kind === 'refused') this.forwardToLeader(invocation);
+      else this.context.respond(invocation, this.responseOf(invocation, result));
     }
   }
 
@@ -88,7 +92,7 @@ export class LeaseRequests {
     this.context.respond(invocation, this.responseOf(invocation, { kind: 'lease_keep_alive', ttl }));
   }
 
-  timeToLive(id: bigint, withKeys: boolean): PeerAnswer {
+  timeToLive(id: bigint, withKeys: boolean): PeerResponse {
     const { state, ports, config } = this.context;
     config.failpoint('beforeLookupWhenLeaseTimeToLive');
     const found = state.lessor.timeToLive(id, ports.clock.nowNs(), withKeys);
@@ -99,7 +103,7 @@ export class LeaseRequests {
     return { kind: 'lease_time_to_live', ttl: found.ttl, grantedTtl: found.grantedTtl, keys: found.keys };
   }
 
-  private passOn(invocation: Invocation): void {
+  private forwardToLeader(invocation: Invocation): void {
     const { node, peers, config } = this.context;
     if (invocation.forPeer === true) {
       this.context.respond(invocation, errors.notLeader);
@@ -110,14 +114,19 @@ export class LeaseRequests {
     else peers.call(node.leader, call, { kind: 'invocation', invocation });
   }
 
-  /** The leader answered, or could not be reached: then once more, as long as the client waits. */
-  onPeerAnswer(invocation: Invocation, answer: PeerAnswer | null): void {
-    if (answer === null || answer.kind === 'refused') this.waiting.push(invocation);
-    else this.context.respond(invocation, this.responseOf(invocation, answer));
+  /**
+   * Handles the leader's response to a forwarded request. On failure, retries until the client's deadline.
+   */
+  onPeerResponse(invocation: Invocation, response: PeerResponse | null): void {
+    if (response === null || response.kind === 'refused') this.waiting.push(invocation);
+    else this.context.respond(invocation, this.responseOf(invocation, response));
   }
 
-  /** Why the client may not see these keys of the lease, or null. They may have been found on another member (GHSA-3p4g-rcw5-8298). */
-  private mayNotSee({ auth }: Invocation, keys: readonly ByteString[]): ErrorResponse | null {
+  /**
+   * Returns the auth error if the client may not read all of these lease keys, otherwise null. The keys may
+   * have come from another member (GHSA-3p4g-rcw5-8298).
+   */
+  private checkKeysReadable({ auth }: Invocation, keys: readonly ByteString[]): ErrorResponse | null {
     for (const key of keys) {
       const denied = this.context.state.auth.checkRange(auth, key);
       if (denied !== null) return errors[denied];
@@ -125,24 +134,24 @@ export class LeaseRequests {
     return null;
   }
 
-  private responseOf(invocation: Invocation, answer: PeerAnswer): ClientResponse {
+  private responseOf(invocation: Invocation, response: PeerResponse): ClientResponse {
     const { request } = invocation;
     const header = revisionHeader(this.context.state.store.currentRevision);
-    if (request.kind === 'lease_keep_alive' && answer.kind === 'lease_keep_alive') {
+    if (request.kind === 'lease_keep_alive' && response.kind === 'lease_keep_alive') {
       const { ID } = request.lease_keep_alive;
-      return { kind: 'lease_keep_alive', lease_keep_alive: { header, ID, TTL: answer.ttl } };
+      return { kind: 'lease_keep_alive', lease_keep_alive: { header, ID, TTL: response.ttl } };
     }
-    if (request.kind === 'lease_time_to_live' && answer.kind === 'lease_time_to_live') {
+    if (request.kind === 'lease_time_to_live' && response.kind === 'lease_time_to_live') {
       const { ID } = request.lease_time_to_live;
-      const { ttl: TTL, grantedTtl: grantedTTL, keys } = answer;
-      const denied = invocation.forPeer === true ? null : this.mayNotSee(invocation, keys);
+      const { ttl: TTL, grantedTtl: grantedTTL, keys } = response;
+      const denied = invocation.forPeer === true ? null : this.checkKeysReadable(invocation, keys);
       if (denied !== null) return denied;
       return { kind: 'lease_time_to_live', lease_time_to_live: { header, ID, TTL, grantedTTL, keys } };
     }
     return errors.stopped;
   }
 
-  /** To be asked again at the next tick. */
+  /** Queues the request for a retry at the next tick. */
   retry(invocation: Invocation): void {
     this.waiting.push(invocation);
   }
@@ -153,14 +162,14 @@ export class LeaseRequests {
     return invocations;
   }
 
-  /** Tries again what waits; call it at each tick. */
+  /** Times out or retries the queued requests. Call it on every tick. */
   tick(nowNs: number): void {
     if (this.waiting.length === 0) return;
     const invocations = this.waiting.sort((a, b) => a.deadlineNs - b.deadlineNs || a.id - b.id);
     this.waiting = [];
     for (const invocation of takeExpired(invocations, nowNs))
-      this.context.respond(invocation, timeoutOf(this.context, invocation));
-    for (const invocation of invocations) this.time(invocation);
+      this.context.respond(invocation, timeoutErrorOf(this.context, invocation));
+    for (const invocation of invocations) this.handleTtlRequest(invocation);
   }
 }
 
@@ -173,20 +182,20 @@ function callOf({ request }: Invocation): PeerCall | null {
   return { kind: 'lease_time_to_live', ID, keys };
 }
 
-/** The leader's clock over the leases: what has expired is revoked, and long times are checkpointed, through the log. */
+/** Runs on the leader: proposes revokes for expired leases and checkpoints for long ones. */
 export class LeaseClock {
   private readonly context: RequestContext;
   private armed = false;
-  /** Expired leases whose revokes wait for their turn, earliest first. */
+  /** Expired leases whose revoke is not proposed yet, earliest first. */
   private readonly waiting = new Set<LeaseId>();
-  /** Revokes proposed and not applied yet. */
-  private readonly underWay = new Set<LeaseId>();
+  /** Leases whose revoke is proposed but not applied yet. */
+  private readonly inFlight = new Set<LeaseId>();
 
   constructor(context: RequestContext) {
     this.context = context;
   }
 
-  /** This member has applied its own term's first entry: from now on time runs here. */
+  /** Starts tracking lease expiry. Called once the new leader has applied the first entry of its term. */
   promote(): void {
     const { config, state, ports } = this.context;
     const electionNs = config.electionTicks * config.heartbeatIntervalMs * nsPerMs;
@@ -202,7 +211,7 @@ export class LeaseClock {
 
   private forget(): void {
     this.waiting.clear();
-    this.underWay.clear();
+    this.inFlight.clear();
   }
 
   private arm(): void {
@@ -218,16 +227,17 @@ export class LeaseClock {
     if (!state.lessor.isPrimary) return;
     this.arm();
     const nowNs = ports.clock.nowNs();
-    // A leader that was stalled may have been deposed, and the leases renewed elsewhere: it makes sure, and looks again.
-    if (!context.config.bugs.has('deposed-leader-revokes') && !context.leadsSurely()) {
+    // A paused leader may have been deposed and the leases renewed elsewhere. Confirm leadership first, and
+    // check again on the next timer.
+    if (!context.config.bugs.has('deposed-leader-revokes') && !context.isConfirmedLeader()) {
       context.reads.probe(nowNs);
       return;
     }
     const expired = state.lessor.takeExpired(nowNs);
     for (const own of expired) {
       const ID = context.config.bugs.has('revokes-last-of-batch') ? (expired.at(-1) ?? own) : own;
-      // One that comes again was proposed long ago: its revoke is lost.
-      this.underWay.delete(ID);
+      // If a lease is reported as expired again, its earlier revoke proposal was lost.
+      this.inFlight.delete(ID);
       this.waiting.add(ID);
     }
     this.revoke();
@@ -239,9 +249,9 @@ export class LeaseClock {
     const asRoot = state.auth.rootInfo();
     if (asRoot.kind === 'refused') return;
     for (const ID of this.waiting) {
-      if (this.underWay.size >= config.leaseRevokesPendingMax) return;
+      if (this.inFlight.size >= config.leaseRevokesPendingMax) return;
       this.waiting.delete(ID);
-      this.underWay.add(ID);
+      this.inFlight.add(ID);
       const request = { kind: 'lease_revoke', lease_revoke: { ID } } as const;
       proposer.propose(request, asRoot.value, null, ports.clock.nowNs());
     }
@@ -258,7 +268,7 @@ export class LeaseClock {
   }
 
   onRevoked(ID: LeaseId): void {
-    const isOver = this.underWay.delete(ID);
+    const isOver = this.inFlight.delete(ID);
     this.waiting.delete(ID);
     if (isOver && this.waiting.size > 0) this.revoke();
   }

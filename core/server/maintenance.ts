@@ -1,6 +1,7 @@
 /**
- * What a member tells about itself, and the work that it does unasked: it removes compacted revisions, publishes its name, and as the
- * leader agrees with the others on a version, compares their data with its own, and gives them the time for the v2 store.
+ * Maintenance RPCs and background work. Every member removes compacted revisions and publishes its
+ * attributes. The leader also decides the cluster version, runs the corruption check and replicates the time
+ * for v2 TTLs.
  */
 import { errors } from '../api/errors.ts';
 import type { AlarmMember } from '../api/maintenance.ts';
@@ -21,10 +22,10 @@ import { makeV2Request } from '../store/v2/request.ts';
 import { clusterVersion, etcdVersion, minClusterVersion } from '../version.ts';
 import type { MemberConfig } from './config.ts';
 import { type Invocation, isLeader, type RequestContext } from './pending.ts';
-import { Owner, type PeerAnswer, Timer, type Tokens } from './ports.ts';
+import { Owner, type PeerResponse, Timer, type Tokens } from './ports.ts';
 import type { ClusterMember } from './state.ts';
 
-/** Requests that wait for the own disk, or for another member to lead. */
+/** Defragment requests, which wait for the disk, and move-leader requests, which wait for the transfer. */
 export class MaintenanceRequests {
   private readonly context: RequestContext;
   private readonly tokens: Tokens;
@@ -37,7 +38,7 @@ export class MaintenanceRequests {
   }
 
   defragment(invocation: Invocation): void {
-    const token = this.tokens.next(Owner.answer);
+    const token = this.tokens.next(Owner.maintenance);
     this.defragmenting.set(token, invocation);
     this.context.state.backend.defragment(token);
   }
@@ -48,7 +49,7 @@ export class MaintenanceRequests {
     if (invocation !== undefined) this.context.respond(invocation, { kind: 'defragment', defragment: {} });
   }
 
-  /** The backend was replaced by a snapshot's: what waited for the old one is done with it. */
+  /** Completes pending defragment requests, because a snapshot replaced the backend. */
   onReplaced(): void {
     for (const invocation of this.defragmenting.values()) {
       this.context.respond(invocation, { kind: 'defragment', defragment: {} });
@@ -56,7 +57,7 @@ export class MaintenanceRequests {
     this.defragmenting.clear();
   }
 
-  /** Hands the leadership over; the answer comes when this member sees the other lead. */
+  /** Transfers leadership. Responds once this member sees the target as leader. */
   moveLeader(invocation: Invocation): void {
     const { context } = this;
     if (invocation.request.kind !== 'move_leader') return;
@@ -87,7 +88,7 @@ export class MaintenanceRequests {
     return invocations;
   }
 
-  /** Call it when the leader may have changed, and at each tick. */
+  /** Completes or times out leadership transfers. Call it on every tick and when the leader changes. */
   checkTransfers(nowNs: number): void {
     if (this.transfers.length === 0) return;
     const { context } = this;
@@ -106,7 +107,7 @@ export class MaintenanceRequests {
 export function status(context: RequestContext): ClientResponse {
   const { node, state, applier, config } = context;
   const { backend, alarms, ids, membership } = state;
-  const found = alarms.list('NONE').map(alarmText);
+  const found = alarms.list('NONE').map(formatAlarm);
   if (node.leader === 0) found.unshift(errors.noLeader.message);
   return {
     kind: 'status',
@@ -125,8 +126,8 @@ export function status(context: RequestContext): ClientResponse {
   };
 }
 
-/** As Go prints a message: what is zero is left out. */
-function alarmText({ memberID, alarm }: AlarmMember): string {
+/** Formats an alarm as Go prints a protobuf message, omitting zero fields. */
+function formatAlarm({ memberID, alarm }: AlarmMember): string {
   return `${memberID === 0n ? '' : `memberID:${memberID} `}${alarm === 'NONE' ? '' : `alarm:${alarm} `}`;
 }
 
@@ -147,24 +148,24 @@ export function hashKv({ state }: RequestContext, revision: number): ClientRespo
 
 // --- compaction
 
-/** Removes compacted revisions a batch at a time, and with automatic compaction proposes compactions by itself. */
+/** Removes compacted revisions in batches, and proposes compactions if auto-compaction is on. */
 export class Compactor {
   private readonly context: RequestContext;
   private stepArmed = false;
-  /** Compactions whose clients want their answer only when everything up to the revision is removed. */
+  /** Physical compaction requests, which get their response only after the revisions are removed. */
   private waiting: {
     readonly invocation: Invocation;
     readonly revision: number;
     readonly response: ClientResponse;
   }[] = [];
-  /** The revision at each look, oldest first: one per interval. */
-  private seen: number[] = [];
+  /** The store revision sampled once per interval, oldest first. */
+  private samples: number[] = [];
 
   constructor(context: RequestContext) {
     this.context = context;
   }
 
-  /** Call it after every input while there is something to remove. */
+  /** Schedules the next batch. Call it after every input while a compaction is in progress. */
   arm(): void {
     if (this.stepArmed) return;
     this.stepArmed = true;
@@ -175,13 +176,13 @@ export class Compactor {
     this.stepArmed = false;
     const { store } = this.context.state;
     if (store.compacting) store.compactStep(this.context.config.compactionBatchLimit);
-    this.answer();
+    this.respondToFinished();
   }
 
-  /** The client wants to hear only when the removals are done (CompactionRequest.physical). */
-  answerWhenDone(invocation: Invocation, revision: number, response: ClientResponse): void {
+  /** Delays the response until the revisions are removed (CompactionRequest.physical). */
+  respondWhenDone(invocation: Invocation, revision: number, response: ClientResponse): void {
     this.waiting.push({ invocation, revision, response });
-    this.answer();
+    this.respondToFinished();
   }
 
   takeAll(): readonly Invocation[] {
@@ -190,8 +191,8 @@ export class Compactor {
     return invocations;
   }
 
-  /** Answers those whose removals are done. Call it, too, when a snapshot has replaced the store. */
-  answer(): void {
+  /** Responds to requests whose compaction has finished. Also call it after a snapshot replaced the store. */
+  respondToFinished(): void {
     if (this.waiting.length === 0) return;
     const { store } = this.context.state;
     const isDone = (revision: number): boolean =>
@@ -201,17 +202,18 @@ export class Compactor {
     for (const { invocation, response } of done) this.context.respond(invocation, response);
   }
 
-  // --- by itself
+  // --- auto-compaction
 
   startAuto(): void {
     if (this.context.config.autoCompaction.mode !== 'off') this.armAuto();
   }
 
-  /** How often the revision is looked at. */
+  /** Interval between samples of the revision. */
   private get intervalMs(): number {
     const { autoCompaction } = this.context.config;
     if (autoCompaction.mode !== 'periodic') return autoCompactionIntervalMs;
-    // etcd, too, looks every tenth of a period up to an hour; but it compacts only once per period, or per hour, and here each look does.
+    // Like etcd, sample ten times per period, with the period capped at an hour. etcd compacts only once per
+    // period; detcd compacts at every sample.
     return Math.max(1, Math.floor(Math.min(autoCompaction.ms, 3_600_000) / 10));
   }
 
@@ -225,22 +227,23 @@ export class Compactor {
     const { autoCompaction } = config;
     const { currentRevision } = state.store;
     if (autoCompaction.mode === 'revision') this.compact(currentRevision - autoCompaction.revisions);
-    else if (autoCompaction.mode === 'periodic') this.look(currentRevision, autoCompaction.ms);
+    else if (autoCompaction.mode === 'periodic') this.sample(currentRevision, autoCompaction.ms);
   }
 
-  private look(revision: number, periodMs: number): void {
-    this.seen.push(revision);
-    const looks = Math.ceil(periodMs / this.intervalMs);
-    if (this.seen.length <= looks) return;
-    this.seen = this.seen.slice(-looks - 1);
-    this.compact(this.seen[0] ?? 0);
+  private sample(revision: number, periodMs: number): void {
+    this.samples.push(revision);
+    const samplesPerPeriod = Math.ceil(periodMs / this.intervalMs);
+    if (this.samples.length <= samplesPerPeriod) return;
+    this.samples = this.samples.slice(-samplesPerPeriod - 1);
+    this.compact(this.samples[0] ?? 0);
   }
 
   private compact(revision: number): void {
     const { context } = this;
-    // By what was done, not by what was proposed: a proposal may be dropped, and the revision may not move again (etcd tries again, too).
+    // Compare with the applied compaction, not the last proposed one, so that a dropped proposal is retried
+    // (as in etcd).
     if (revision <= 0 || revision <= context.state.store.compactRevision || !isLeader(context)) return;
-    // It would be refused, at each look.
+    // A CORRUPT alarm would reject every proposal.
     if (context.state.alarms.has('CORRUPT')) return;
     context.proposer.propose(
       { kind: 'compact', compact: { revision } },
@@ -251,15 +254,15 @@ export class Compactor {
   }
 }
 
-// --- do all members have the same data?
+// --- corruption check
 
 /**
- * The leader compares every member's data with its own, by HashKV at one revision, and raises CORRUPT for a member that differs
- * (etcd: monitorKVHash). Hashes can only be compared where both compacted alike.
+ * The leader compares each voter's HashKV with its own at one revision, and raises a CORRUPT alarm for a
+ * member that differs (etcd: monitorKVHash). Hashes are comparable only if the compact revisions match.
  */
-export class Corruption {
+export class CorruptionChecker {
   private readonly context: RequestContext;
-  private asked: {
+  private expected: {
     readonly revision: number;
     readonly hash: number;
     readonly compactRevision: number;
@@ -280,7 +283,7 @@ export class Corruption {
     const { state, config, peers } = context;
     if (!isLeader(context)) return;
     const { hash, revision, compactRevision } = state.store.hashKv();
-    this.asked = { revision, hash, compactRevision };
+    this.expected = { revision, hash, compactRevision };
     for (const { id, isLearner } of state.membership.list()) {
       if (id !== config.id && !isLearner) {
         peers.call(id, { kind: 'hash_kv', revision }, { kind: 'hash', member: id });
@@ -288,39 +291,39 @@ export class Corruption {
     }
   }
 
-  /** Another leader asks. */
-  answer(revision: number): PeerAnswer {
+  /** Handles a hash request from the leader. */
+  handleHashRequest(revision: number): PeerResponse {
     const { store } = this.context.state;
-    // A member that lags can't tell yet; that it lags is no corruption.
+    // A lagging member cannot compute the hash yet. Lag is not corruption.
     if (checkRevision(store, revision) !== null) return { kind: 'refused' };
     const { hash, compactRevision } = store.hashKv(revision);
     return { kind: 'hash_kv', revision, compactRevision, hash };
   }
 
-  onAnswer(member: NodeId, answer: PeerAnswer | null): void {
-    const { asked, context } = this;
-    if (asked === null || answer?.kind !== 'hash_kv' || answer.revision !== asked.revision) return;
-    if (answer.compactRevision !== asked.compactRevision || answer.hash === asked.hash) return;
+  onResponse(member: NodeId, response: PeerResponse | null): void {
+    const { expected, context } = this;
+    if (expected === null || response?.kind !== 'hash_kv' || response.revision !== expected.revision) return;
+    if (response.compactRevision !== expected.compactRevision || response.hash === expected.hash) return;
     const { state, proposer, ports } = context;
     const memberID = state.ids.foreign(member);
     ports.log.line(
       'error',
-      `corruption: the data of member ${memberID.toString(16)} differ at revision ${asked.revision}`,
+      `corruption: the data of member ${memberID.toString(16)} differ at revision ${expected.revision}`,
     );
     const alarm = { action: 'ACTIVATE', memberID, alarm: 'CORRUPT' } as const;
     proposer.propose({ kind: 'alarm', alarm }, null, null, ports.clock.nowNs());
   }
 }
 
-// --- names and versions
+// --- member attributes and cluster version
 
 const put = fromText('PUT');
 
 /**
- * What members tell each other about themselves, through the log: each its name and where clients find it, until it sees that the
- * others know (etcd: publish); the leader the version that all of them have (etcd: monitorVersions).
+ * Replicates member metadata through the log. Each member publishes its name and client URLs (etcd: publish).
+ * The leader publishes the cluster version that all members support (etcd: monitorVersions).
  */
-export class Versions {
+export class VersionMonitor {
   private readonly context: RequestContext;
   private publishedAtNs = -Infinity;
   private readonly versions = new Map<NodeId, string | null>();
@@ -330,7 +333,7 @@ export class Versions {
     this.context = context;
   }
 
-  /** Call it at each tick: tells the name again as long as it is not known. */
+  /** Proposes this member's attributes, and retries until they are applied. Call it on every tick. */
   publish(nowNs: number): void {
     const { config, state, proposer } = this.context;
     const own = state.membership.get(config.id);
@@ -342,7 +345,7 @@ export class Versions {
     proposer.proposeV2(makeV2Request({ method: put, path, val }), nowNs);
   }
 
-  /** The member has begun to lead. */
+  /** Called when this member becomes leader. */
   onLeading(): void {
     this.compare();
   }
@@ -365,18 +368,21 @@ export class Versions {
     ports.clock.armTimer(Timer.versions, versionCheckIntervalMs * nsPerMs);
   }
 
-  onAnswer(member: NodeId, answer: PeerAnswer | null): void {
-    this.versions.set(member, answer?.kind === 'version' ? answer.server : null);
+  onResponse(member: NodeId, response: PeerResponse | null): void {
+    this.versions.set(member, response?.kind === 'version' ? response.server : null);
     this.decide();
   }
 
-  /** As soon as every member has answered or could not: the lowest version, or at first the oldest there is. Patches do not count. */
+  /**
+   * Decides the cluster version once every member has responded or failed. If all run this minor version,
+   * proposes it. Otherwise proposes the minimum version, if none is set yet.
+   */
   private decide(): void {
     const { context } = this;
     const { membership } = context.state;
     const members = membership.list();
     if (!isLeader(context) || !members.every(({ id }) => this.versions.has(id))) return;
-    const known = members.every(({ id }) => isOfRelease(this.versions.get(id) ?? null, clusterVersion));
+    const known = members.every(({ id }) => isSameMinorVersion(this.versions.get(id) ?? null, clusterVersion));
     if (known && membership.version !== clusterVersion) this.propose(clusterVersion);
     else if (!known && membership.version === null) this.propose(minClusterVersion);
   }
@@ -388,8 +394,8 @@ export class Versions {
   }
 }
 
-/** Major and minor version are the same. */
-function isOfRelease(version: string | null, release: string): boolean {
+/** Whether the major and minor versions match. */
+function isSameMinorVersion(version: string | null, release: string): boolean {
   const head = (text: string): string => text.slice(0, text.lastIndexOf('.'));
   return version !== null && head(version) === head(release);
 }
@@ -407,7 +413,10 @@ function isPublished(known: ClusterMember, { name, clientUrls }: MemberConfig): 
 
 const sync = fromText('SYNC');
 
-/** The leader tells everybody the time, so that keys of the v2 store expire on all members at the same log index (etcd: sync). */
+/**
+ * The leader proposes its wall time, so that v2 keys expire at the same log index on all members (etcd:
+ * sync).
+ */
 export class V2Clock {
   private readonly context: RequestContext;
   private armed = false;
@@ -416,7 +425,7 @@ export class V2Clock {
     this.context = context;
   }
 
-  /** Call it after every input on a leader that has keys which expire. */
+  /** Schedules a SYNC. Call it after every input on a leader that has v2 keys with a TTL. */
   arm(): void {
     if (this.armed) return;
     this.armed = true;

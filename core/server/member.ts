@@ -1,10 +1,11 @@
 /**
- * One member of the cluster, as the world sees it: a synchronous state machine. Every input (timer, message, disk completion, request) is
- * handled to its end before the next; what a member does in return it does through its ports; what must wait for the disk is continued by
- * `onDisk`.
+ * One cluster member, as a synchronous state machine. Each input (timer, message, disk completion, request)
+ * runs to completion before the next. All output goes through the ports. Work that waits for the disk resumes
+ * in `onDisk`.
  *
- * It must never answer, vote or acknowledge before what it says is on its disk. A member whose disk fails stops for good, as etcd does:
- * after a failed sync nobody knows what the disk holds.
+ * A member must never respond, vote or acknowledge before the state behind that message is durable. As in
+ * etcd, a disk error stops the member permanently, because the disk's contents are unknown after a failed
+ * fsync.
  */
 import { errors } from '../api/errors.ts';
 import type { ClientRequest } from '../api/rpcs.ts';
@@ -20,46 +21,48 @@ import type { Configuration } from '../raft/membership.ts';
 import { type Message, MessageType, type SnapMessage } from '../raft/message.ts';
 import type { Status } from '../raft/node.ts';
 import type { RoleName } from '../raft/raft.ts';
-import { untruthOf } from '../raft/step.ts';
+import { invalidMessageReason } from '../raft/step.ts';
 import { ConsistentIndex } from '../storage/backend/backend.ts';
-import type { DbReceipt } from '../storage/snap/snap_db.ts';
+import type { DbTransfer } from '../storage/snap/snap_db.ts';
 import type { AuthOptions } from '../store/auth/store.ts';
 import { SimpleTokens, unprotectedHasher } from '../store/auth/tokens.ts';
 import { minimumTtl } from '../store/lease/lease.ts';
 import type { MvccStore } from '../store/mvcc/store.ts';
 import { V2SnapshotError } from '../store/v2/json.ts';
 import type { V2Request } from '../store/v2/request.ts';
-import { isOfTheDisk } from './apply.ts';
-import { type Booted, bootMember } from './boot.ts';
+import { isStorageError } from './apply.ts';
+import { type BootResult, bootMember } from './boot.ts';
 import type { MemberConfig } from './config.ts';
 import type { Gauges, MemberObserver } from './observer.ts';
 import {
   type EtcdPorts,
   type EtcdTraffic,
   MarkedSyncs,
-  type PeerAnswer,
+  type PeerResponse,
   type PeerCall,
   Timer,
   Tokens,
 } from './ports.ts';
-import { Running } from './running.ts';
+import { RunningMember } from './running.ts';
 import type { SnapshotReport } from './snapshots.ts';
 import { MemberState } from './state.ts';
 
-/** How a member hashes passwords and makes tokens; the defaults protect nothing and are for simulations. */
+/** Password hashing and token generation. The defaults are insecure and meant for simulations. */
 export type MemberSecurity = Partial<AuthOptions>;
 
 export class Member implements PortHandler<EtcdTraffic> {
-  /** A disk error stopped this member for good, or it was removed; it must not be called any more. */
+  /**
+   * True once a disk error or removal from the cluster has stopped this member. Do not call it after that.
+   */
   failed = false;
 
   private readonly config: MemberConfig;
   private readonly ports: EtcdPorts;
-  /** Marked with what is synced, so that a failure can name it. */
+  /** Records the path of each sync, for error messages. */
   private readonly disk: MarkedSyncs<string>;
   private readonly observer: MemberObserver | null;
   private readonly security: MemberSecurity;
-  private running: Running | null = null;
+  private running: RunningMember | null = null;
   private stopping = false;
 
   constructor(
@@ -75,7 +78,7 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.security = security;
   }
 
-  /** Reads the disk, or prepares it at the first start, and takes part from then on. */
+  /** Recovers from disk, or bootstraps on the first start, and begins to participate in the cluster. */
   start(): void {
     this.armTick();
     try {
@@ -85,12 +88,12 @@ export class Member implements PortHandler<EtcdTraffic> {
       for (const broken of booted.broken) this.ports.log.line('warning', broken.message);
       this.run(booted, tokens, this.recoverState(booted, consistentIndex));
     } catch (error) {
-      // What the disk holds is the outside's input: a member that can't read it stops, as etcd does.
+      // The disk's contents are external input. As in etcd, a member that cannot read them stops.
       this.failOn(error);
     }
   }
 
-  private recoverState({ backend, snapshot }: Booted, consistentIndex: ConsistentIndex): MemberState {
+  private recoverState({ backend, snapshot }: BootResult, consistentIndex: ConsistentIndex): MemberState {
     const { electionTicks, heartbeatIntervalMs } = this.config;
     const tokens = this.security.tokens ?? new SimpleTokens(this.ports.random);
     const hasher = this.security.hasher ?? unprotectedHasher;
@@ -98,10 +101,10 @@ export class Member implements PortHandler<EtcdTraffic> {
     return new MemberState(this.config, { consistentIndex, backend, snapshot, tokens, hasher, minTtl });
   }
 
-  private run(booted: Booted, tokens: Tokens, state: MemberState): void {
+  private run(booted: BootResult, tokens: Tokens, state: MemberState): void {
     const { config, ports, observer } = this;
     const { node, snapshot } = booted;
-    const running = new Running({ config, ports, tokens, booted, state, observer });
+    const running = new RunningMember({ config, ports, tokens, booted, state, observer });
     this.running = running;
     this.observer?.onRecovered({
       term: node.term,
@@ -119,8 +122,8 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.advance(running);
   }
 
-  /** What is applied now may show that the disk held something else before. */
-  private advance(running: Running): void {
+  /** Applying entries can reveal corrupt data on disk, so errors are handled as at startup. */
+  private advance(running: RunningMember): void {
     try {
       running.advance();
     } catch (error) {
@@ -128,9 +131,12 @@ export class Member implements PortHandler<EtcdTraffic> {
     }
   }
 
-  /** Whatever else is thrown, an `ApplyError` above all, is for who runs the member: it can't go on. */
+  /**
+   * Stops the member on a storage or decoding error. Rethrows any other error, such as `ApplyError`, which
+   * the host must treat as fatal.
+   */
   private failOn(error: unknown): void {
-    if (!isOutsideError(error)) throw error;
+    if (!isExternalError(error)) throw error;
     this.fail(error.message);
   }
 
@@ -141,16 +147,18 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.observer?.onFailed(reason);
   }
 
-  // --- what others may see
+  // --- read-only state
 
-  /** False while the disk is being read or prepared, and while the member stops: nothing is answered. */
+  /**
+   * False before the member has booted, and once it is stopping or has failed. It serves no requests then.
+   */
   get ready(): boolean {
-    return this.taking !== null && !this.failed;
+    return this.accepting !== null && !this.failed;
   }
 
   /**
-   * It has come to know the cluster that it joins. etcd's gRPC server takes nobody's connection before (embed: ReadyNotify), so that
-   * clients use other members.
+   * Whether a joining member has learned the cluster's state. etcd's gRPC server accepts no connections
+   * before that (embed: ReadyNotify), so clients use other members.
    */
   get hasJoined(): boolean {
     const membership = this.running?.state.membership;
@@ -159,18 +167,18 @@ export class Member implements PortHandler<EtcdTraffic> {
     return !joins || membership.version !== null || membership.get(id) !== undefined;
   }
 
-  /** It was asked to stop, and brings everything to its disk. */
+  /** True while a graceful stop is flushing state to disk. */
   get isStopping(): boolean {
     return this.stopping && !this.stopped;
   }
 
-  /** `stop` has come to its end: everything is durable, and the member does nothing any more. */
+  /** True once `stop` has finished and all state is durable. */
   get stopped(): boolean {
     return this.stopping && !this.failed && this.running?.stopped !== false;
   }
 
-  /** What takes inputs. */
-  private get taking(): Running | null {
+  /** The running member if it accepts inputs, otherwise null. */
+  private get accepting(): RunningMember | null {
     return this.stopping ? null : this.running;
   }
 
@@ -194,12 +202,12 @@ export class Member implements PortHandler<EtcdTraffic> {
     return this.running?.node.transferee ?? noNode;
   }
 
-  /** Null while the disk is being read. */
+  /** The Raft configuration, or null before boot. */
   get configuration(): Configuration | null {
     return this.running?.node.configuration ?? null;
   }
 
-  /** A copy of what raft knows, null while the disk is being read. Who asks often asks for less. */
+  /** A copy of the Raft status, or null before boot. On hot paths use the individual getters instead. */
   status(): Status | null {
     return this.running?.node.status() ?? null;
   }
@@ -216,29 +224,32 @@ export class Member implements PortHandler<EtcdTraffic> {
     return this.running?.state.store.currentRevision ?? 1;
   }
 
-  /** The key-value store, null while the disk is being read. Others may only read it. */
+  /** The key-value store, or null before boot. Callers must not modify it. */
   get store(): MvccStore | null {
     return this.running?.state.store ?? null;
   }
 
-  /** All of the applied state, null while the disk is being read. Others may only read it. */
+  /** The applied state, or null before boot. Callers must not modify it. */
   get state(): MemberState | null {
     return this.running?.state ?? null;
   }
 
-  /** Digest of the applied state: equal on members that applied the same entries. */
+  /** Digest of the applied state. It is equal on members that applied the same entries. */
   get stateDigest(): number {
     return this.running?.state.store.digest ?? 0;
   }
 
-  /** Fills in how full the queues are and how far the state is. False, and nothing is filled in, while the disk is being read. */
+  /** Writes queue depths and applied positions to `into`. Before boot, returns false and writes nothing. */
   measure(into: Gauges): boolean {
     if (this.running === null) return false;
     this.running.measure(into);
     return true;
   }
 
-  /** Term of the log entry at `index`; -1 if the log does not hold it, -2 if it was applied and compacted away. */
+  /**
+   * Term of the log entry at `index`; -1 if the log does not hold it, -2 if it was applied and compacted
+   * away.
+   */
   termAt(index: number): number {
     if (this.running === null) return -1;
     const term = termAt(this.running.node.raft.raftLog, index);
@@ -249,8 +260,9 @@ export class Member implements PortHandler<EtcdTraffic> {
   // --- inputs
 
   /**
-   * The clean end, as etcd's after SIGTERM: from now on nothing is taken but `onDisk`, until `stopped`. The disk then holds all that was
-   * applied, and the backend's consistent index is the applied index. Whoever waits learns that the outcome is open.
+   * Begins a graceful stop, like etcd's on SIGTERM. From now on only `onDisk` is handled. Once `stopped` is
+   * true, everything applied is durable and the consistent index equals the applied index. Pending requests
+   * fail with an unknown outcome.
    */
   stop(): void {
     if (this.stopping) return;
@@ -272,11 +284,11 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.advance(running);
   }
 
-  private tick(running: Running): void {
+  private tick(running: RunningMember): void {
     const nowNs = this.ports.clock.nowNs();
     const { removedAtNs } = running;
     if (removedAtNs >= 0 && nowNs - removedAtNs >= removedGraceMs * nsPerMs) {
-      running.answerAll();
+      running.failAllPending();
       this.fail('the member has been permanently removed from the cluster');
       return;
     }
@@ -284,40 +296,44 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onMessage(message: Message): void {
-    const running = this.taking;
-    if (running === null || !running.hears(message)) return;
+    const running = this.accepting;
+    if (running === null || !running.acceptMessage(message)) return;
     running.node.step(message);
     this.advance(running);
   }
 
-  /** Why this message can't be true; null if it can, as far as this member knows. Ask it of what comes from a network that others reach. */
-  untruthOf(message: Message): string | null {
+  /**
+   * Describes why the message is invalid, or returns null if this member finds nothing wrong. Call it on
+   * messages from an untrusted network.
+   */
+  invalidMessageReason(message: Message): string | null {
     if (this.running === null) return null;
     const { node, applier } = this.running;
-    return untruthOf(node.raft, message) ?? applier.unreadablePart(message);
+    return invalidMessageReason(node.raft, message) ?? applier.findDecodeError(message);
   }
 
   onSnapshot(message: Message, database: Uint8Array): void {
-    assert(message.type === MessageType.snap, 'a snapshot comes with its message');
-    const running = this.taking;
-    if (running === null || !running.hears(message)) return;
+    assert(message.type === MessageType.snap, 'a snapshot must arrive with a MsgSnap');
+    const running = this.accepting;
+    if (running === null || !running.acceptMessage(message)) return;
     running.onSnapshot(message, database);
     this.advance(running);
   }
 
   /**
-   * A snapshot's message has arrived, and its database is going to, in pieces: those are written as they come, then
-   * `onSnapshotReceived`, or the receipt is aborted. Null while nothing is taken.
+   * Starts receiving a snapshot whose database arrives in chunks. The caller writes the chunks to the
+   * receipt, then calls `onSnapshotReceived` or aborts the receipt. Returns null if the member accepts no
+   * inputs.
    */
-  receiveSnapshot(message: SnapMessage): DbReceipt | null {
-    return this.taking?.receiveSnapshot(message) ?? null;
+  receiveSnapshot(message: SnapMessage): DbTransfer | null {
+    return this.accepting?.receiveSnapshot(message) ?? null;
   }
 
-  /** All pieces are here. `report` hears once whether raft has the snapshot, unless the member ends before. */
-  onSnapshotReceived(message: SnapMessage, receipt: DbReceipt, report: SnapshotReport): void {
-    const running = this.taking;
+  /** Call after the last chunk. `report` is called once with the result, unless the member stops first. */
+  onSnapshotReceived(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
+    const running = this.accepting;
     if (running === null) return;
-    if (running.hears(message)) running.onSnapshotReceived(message, receipt, report);
+    if (running.acceptMessage(message)) running.onSnapshotReceived(message, receipt, report);
     else {
       receipt.abort();
       report(null);
@@ -326,7 +342,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onSnapshotSent(to: NodeId, delivered: boolean): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) return;
     running.onSnapshotSent(to, delivered);
     this.advance(running);
@@ -337,7 +353,7 @@ export class Member implements PortHandler<EtcdTraffic> {
     const { running } = this;
     if (running === null) return;
     if (error !== null) {
-      // After a failed sync nobody knows what the disk holds; etcd stops, too.
+      // The disk's contents are unknown after a failed fsync, so stop, as etcd does.
       this.fail(`disk: ${path}: sync failed: ${error}`);
       return;
     }
@@ -350,7 +366,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onRequest(id: RequestId, request: ClientRequest, token?: ByteString): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) {
       this.ports.network.respond(id, errors.stopped);
       return;
@@ -360,7 +376,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onV2Request(id: RequestId, request: V2Request): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) {
       this.ports.network.respondV2?.(id, { kind: 'refused', reason: errors.stopped });
       return;
@@ -370,7 +386,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onWatchOpen(stream: StreamId, window: number, token?: ByteString): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) this.ports.network.closeWatch(stream, errors.stopped.message);
     else {
       running.watches.open(stream, window, token);
@@ -379,43 +395,45 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onWatchRequest(stream: StreamId, request: WatchRequest): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) return;
     running.watches.request(stream, request);
     this.advance(running);
   }
 
   onWatchTaken(stream: StreamId, count: number): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) return;
     running.watches.taken(stream, count);
     this.advance(running);
   }
 
   onWatchClosed(stream: StreamId): void {
-    this.taking?.watches.closed(stream);
+    this.accepting?.watches.closed(stream);
   }
 
   onPeerCall(id: RequestId, from: NodeId, call: PeerCall): void {
-    const running = this.taking;
+    const running = this.accepting;
     if (running === null) {
-      this.ports.network.answerPeer(id, { kind: 'refused' });
+      this.ports.network.respondToPeer(id, { kind: 'refused' });
       return;
     }
-    running.links.heard(from, this.ports.clock.nowNs());
+    running.links.recordContact(from, this.ports.clock.nowNs());
     running.peerRequests.onCall(id, from, call);
     this.advance(running);
   }
 
-  onPeerAnswer(token: Token, answer: PeerAnswer | null): void {
-    const running = this.taking;
+  onPeerResponse(token: Token, response: PeerResponse | null): void {
+    const running = this.accepting;
     if (running === null) return;
-    running.peerRequests.onAnswer(token, answer);
+    running.peerRequests.onResponse(token, response);
     this.advance(running);
   }
 }
 
-/** Errors that say what is wrong with the disk or its contents. They are no bugs of this program: the member stops with the message. */
-function isOutsideError(error: unknown): error is Error {
-  return isOfTheDisk(error) || error instanceof ProtobufError || error instanceof V2SnapshotError;
+/**
+ * Whether the error is caused by the disk or its contents rather than by a bug. The member logs it and stops.
+ */
+function isExternalError(error: unknown): error is Error {
+  return isStorageError(error) || error instanceof ProtobufError || error instanceof V2SnapshotError;
 }

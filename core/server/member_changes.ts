@@ -1,4 +1,6 @@
-/** Changes of the membership: checked here against what this member knows, then a conf change in the log. */
+/**
+ * Membership change requests. Each is validated against this member's view, then proposed as a conf change.
+ */
 import type { ClusterMember as ApiMember } from '../api/cluster.ts';
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type ClientResponse, revisionHeader, validPeerUrls } from '../api/rpcs.ts';
@@ -7,8 +9,8 @@ import { type NodeId, noNode } from '../base/ids.ts';
 import { healthIntervalMs, learnerReadyPercent, nsPerMs } from '../limits.ts';
 import { type ConfChange, ConfChangeType, makeConfChange } from '../raft/membership.ts';
 import { quorumOf } from '../raft/quorum.ts';
-import { type Invocation, isLeader, type RequestContext, timeoutOf } from './pending.ts';
-import type { PeerAnswer } from './ports.ts';
+import { type Invocation, isLeader, type RequestContext, timeoutErrorOf } from './pending.ts';
+import type { PeerResponse } from './ports.ts';
 import { type ClusterMember, confChangeContext, type MembershipError } from './state.ts';
 
 const memberErrors: Readonly<Record<MembershipError, ErrorResponse>> = {
@@ -25,7 +27,7 @@ export function membershipErrorResponse(error: MembershipError): ErrorResponse {
   return memberErrors[error];
 }
 
-const texts = (list: readonly ByteString[]): string[] => list.map(toText);
+const toStrings = (list: readonly ByteString[]): string[] => list.map(toText);
 
 function apiMember(member: ClusterMember, id: bigint): ApiMember {
   return {
@@ -37,7 +39,7 @@ function apiMember(member: ClusterMember, id: bigint): ApiMember {
   };
 }
 
-/** In the order of the 64-bit ids, as etcd lists them; the ids that this process uses may be in another order. */
+/** Sorted by 64-bit id, as in etcd. The local node ids may sort differently. */
 function memberList({ state }: RequestContext): ApiMember[] {
   return state.membership
     .list()
@@ -45,24 +47,27 @@ function memberList({ state }: RequestContext): ApiMember[] {
     .sort((a, b) => (a.ID < b.ID ? -1 : a.ID > b.ID ? 1 : 0));
 }
 
-/** member_add, member_remove, member_update, and member_promote on the leader. The user may have it done. */
+/**
+ * Handles member_add, member_remove, member_update and member_promote. A follower forwards promotions to the
+ * leader. The caller has checked permissions.
+ */
 export function changeMembers(context: RequestContext, invocation: Invocation): void {
   const change = changeOf(context, invocation);
-  if (change === 'passOn') passPromotionOn(context, invocation);
+  if (change === 'forward') forwardPromotion(context, invocation);
   else if ('kind' in change) context.respond(invocation, change);
   else
     context.proposer.proposeConfChange(change, { kind: 'client', invocation }, context.ports.clock.nowNs());
 }
 
-function changeOf(context: RequestContext, { request }: Invocation): ConfChange | ErrorResponse | 'passOn' {
+function changeOf(context: RequestContext, { request }: Invocation): ConfChange | ErrorResponse | 'forward' {
   const { ids } = context.state;
   switch (request.kind) {
     case 'member_add': {
       const { peerURLs, isLearner = false } = request.member_add;
-      const refused = whyNoAddition(context, isLearner);
+      const refused = checkAddition(context, isLearner);
       if (refused !== null) return refused;
-      // As etcd keeps them.
-      const peerUrls = texts(peerURLs)
+      // Trimmed and sorted, as etcd stores them.
+      const peerUrls = toStrings(peerURLs)
         .map((url) => url.trim())
         .toSorted(compareStrings);
       const foreign = context.config.newMemberId(peerUrls, context.ports.clock.wallNs());
@@ -74,29 +79,32 @@ function changeOf(context: RequestContext, { request }: Invocation): ConfChange 
     case 'member_remove': {
       const id = ids.find(request.member_remove.ID);
       if (id === null) return errors.memberNotFound;
-      return whyNoRemoval(context, id) ?? makeConfChange(ConfChangeType.removeNode, id);
+      return checkRemoval(context, id) ?? makeConfChange(ConfChangeType.removeNode, id);
     }
     case 'member_update': {
       const id = ids.find(request.member_update.ID);
       if (id === null) return errors.memberNotFound;
       const isKnown = context.state.membership.get(id) !== undefined;
-      // Nobody looks at them in etcd, and every other member ends when it applies the change.
+      // etcd does not validate these URLs, and its other members crash when they apply invalid ones.
       if (isKnown && !validPeerUrls(request.member_update.peerURLs)) return errors.memberBadUrls;
-      const peerUrls = texts(request.member_update.peerURLs);
+      const peerUrls = toStrings(request.member_update.peerURLs);
       const member = { id, name: '', peerUrls, clientUrls: [], isLearner: false };
       return makeConfChange(ConfChangeType.updateNode, id, confChangeContext(member, false, ids));
     }
     case 'member_promote': {
       const id = ids.find(request.member_promote.ID);
       if (id === null) return errors.memberNotFound;
-      return isLeader(context) ? promotion(context, id) : 'passOn';
+      return isLeader(context) ? promotion(context, id) : 'forward';
     }
     default:
       return errors.notCapable;
   }
 }
 
-/** A learner becomes a voter if it has almost all of the leader's log (etcd: isLearnerReady). */
+/**
+ * Returns the conf change that promotes a learner, or an error. The learner must have almost all of the
+ * leader's log (etcd: isLearnerReady).
+ */
 export function promotion(context: RequestContext, id: NodeId): ConfChange | ErrorResponse {
   const { node, state, config } = context;
   const known = state.membership.get(id);
@@ -107,11 +115,11 @@ export function promotion(context: RequestContext, id: NodeId): ConfChange | Err
   const match = progress.get(id)?.match ?? 0;
   if (match * 100 < leaderMatch * learnerReadyPercent) return errors.learnerNotReady;
   const strict = config.strictReconfiguration;
-  const refused = strict && !staysStartedWith(context) ? errors.memberNotEnoughStarted : null;
+  const refused = strict && !hasQuorumAfterPromote(context) ? errors.memberNotEnoughStarted : null;
   return refused ?? makeConfChange(ConfChangeType.addNode, id, confChangeContext(known, true, state.ids));
 }
 
-function passPromotionOn(context: RequestContext, invocation: Invocation): void {
+function forwardPromotion(context: RequestContext, invocation: Invocation): void {
   const { node, peers } = context;
   if (invocation.request.kind !== 'member_promote') return;
   if (node.leader === noNode) {
@@ -122,55 +130,55 @@ function passPromotionOn(context: RequestContext, invocation: Invocation): void 
   peers.call(node.leader, { kind: 'member_promote', ID }, { kind: 'invocation', invocation });
 }
 
-export function onPromotionAnswer(
+export function onPromotionResponse(
   context: RequestContext,
   invocation: Invocation,
-  answer: PeerAnswer | null,
+  response: PeerResponse | null,
 ): void {
-  if (answer?.kind !== 'member_promote') {
-    context.respond(invocation, timeoutOf(context, invocation));
+  if (response?.kind !== 'member_promote') {
+    context.respond(invocation, timeoutErrorOf(context, invocation));
     return;
   }
-  const { result } = answer;
+  const { result } = response;
   if ('kind' in result) context.respond(invocation, result);
   else context.respond(invocation, { kind: 'member_promote', member_promote: result });
 }
 
-// --- strict reconfiguration: no change that could cost the quorum (etcd --strict-reconfig-check)
+// --- strict reconfiguration: reject changes that risk quorum loss (etcd --strict-reconfig-check)
 
-function whyNoAddition(context: RequestContext, isLearner: boolean): ErrorResponse | null {
+function checkAddition(context: RequestContext, isLearner: boolean): ErrorResponse | null {
   if (!context.config.strictReconfiguration) return null;
-  if (!isLearner && !staysStarted(context)) return errors.memberNotEnoughStarted;
+  if (!isLearner && !hasQuorumAfterAdd(context)) return errors.memberNotEnoughStarted;
   const voters = votersOf(context);
-  return connectedLately(context, voters) === voters.length ? null : errors.unhealthy;
+  return countConnected(context, voters) === voters.length ? null : errors.unhealthy;
 }
 
 function votersOf({ state }: RequestContext): ClusterMember[] {
   return state.membership.list().filter(({ isLearner }) => !isLearner);
 }
 
-/** A member has started if its name is known: it publishes that itself. */
-function startedAmong(members: readonly ClusterMember[]): number {
+/** Counts the members that have started. A member publishes its name when it starts. */
+function countStarted(members: readonly ClusterMember[]): number {
   return members.filter(({ name }) => name !== '').length;
 }
 
-/** With one voter more that has not started yet, would the started ones be a quorum? */
-function staysStarted(context: RequestContext): boolean {
+/** Whether the started voters would still form a quorum after adding a voter that has not started. */
+function hasQuorumAfterAdd(context: RequestContext): boolean {
   const voters = votersOf(context);
-  const started = startedAmong(voters);
-  // Growing a cluster of one: the first other member can't have started yet.
+  const started = countStarted(voters);
+  // Allow growing a single-member cluster: the second member cannot start before it is added.
   if (started === 1 && voters.length === 1) return true;
   return started >= quorumOf(voters.length + 1);
 }
 
-/** The same with a learner as one more voter, which runs. */
-function staysStartedWith(context: RequestContext): boolean {
+/** Whether the started voters would form a quorum after promoting a running learner. */
+function hasQuorumAfterPromote(context: RequestContext): boolean {
   const voters = votersOf(context);
-  return startedAmong(voters) + 1 >= quorumOf(voters.length + 1);
+  return countStarted(voters) + 1 >= quorumOf(voters.length + 1);
 }
 
-/** How many of them this member has been connected to for a while, itself included. */
-function connectedLately(
+/** Counts the members that have been connected for the whole health interval, including this one. */
+function countConnected(
   { config, links, ports }: RequestContext,
   members: readonly ClusterMember[],
 ): number {
@@ -179,21 +187,21 @@ function connectedLately(
   return members.filter(({ id }) => id === config.id || links.connectedSince(id, sinceNs, nowNs)).length;
 }
 
-function whyNoRemoval(context: RequestContext, id: NodeId): ErrorResponse | null {
+function checkRemoval(context: RequestContext, id: NodeId): ErrorResponse | null {
   const { config, state, links, ports } = context;
   const member = state.membership.get(id);
   if (!config.strictReconfiguration || member === undefined || member.isLearner) return null;
   const voters = votersOf(context);
   const left = voters.filter((voter) => voter.id !== id);
-  if (left.length === 0 || startedAmong(left) < quorumOf(left.length)) return errors.memberNotEnoughStarted;
-  // Removing a member that is down can't hurt; removing one that is up must leave a quorum of active ones.
+  if (left.length === 0 || countStarted(left) < quorumOf(left.length)) return errors.memberNotEnoughStarted;
+  // Removing a member that is down is safe. Removing one that is up must leave a quorum of active members.
   if (id !== config.id && !links.isActive(id, ports.clock.nowNs())) return null;
-  return connectedLately(context, voters) - 1 < quorumOf(left.length) ? errors.unhealthy : null;
+  return countConnected(context, voters) - 1 < quorumOf(left.length) ? errors.unhealthy : null;
 }
 
-// --- answers
+// --- responses
 
-/** What the client hears when its conf change was applied. As in etcd, headers of additions and lists tell no revision. */
+/** The response to a conf change that was applied. As in etcd, the header has no revision. */
 export function membersChanged(
   context: RequestContext,
   { request }: Invocation,

@@ -3,28 +3,33 @@ import type { Configuration } from '../raft/membership.ts';
 import type { ClusterMember } from './state.ts';
 
 /**
- * Told what a member did, while it does it. For traces and invariants: nothing in the member depends on an observer, and an
- * observer must not call back into the member.
+ * Synchronous callbacks for what a member does, used by traces and invariant checkers. The member's behaviour
+ * never depends on an observer, and an observer must not call back into the member.
  */
 export interface MemberObserver {
-  /** Entries entered the member's log (its memory and the WAL's page cache), after an entry of `previousTerm`. */
+  /**
+   * Entries were appended to the log, but not yet synced. `previousTerm` is the term of the entry before
+   * them.
+   */
   onAppend(entries: readonly Entry[], previousTerm: number): void;
-  /** An entry was applied; `revision` and `digest` are the store's afterwards. */
+  /** An entry was applied. `revision` and `digest` describe the store after it. */
   onApply(entry: Entry, revision: number, digest: number): void;
-  /** A client is being told that its write, the entry (index, term), succeeded. */
+  /** The member is about to acknowledge the write at (index, term) to a client. */
   onWriteAcknowledged(index: number, term: number): void;
-  /** A snapshot of the state after the entry (index, term), which names these members, is durable, and the log may begin after it. */
+  /**
+   * A snapshot at (index, term) with this configuration is durable. The log up to it may now be discarded.
+   */
   onSnapshotSaved(index: number, term: number, confState: ConfState): void;
-  /** A snapshot from the leader has replaced the state; `revision` and `digest` are the store's now. */
+  /** A snapshot from the leader replaced the state. `revision` and `digest` describe the new store. */
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void;
   /**
-   * Who is in the cluster after the entry at `index`, as far as this member has applied. `isChange`: that entry is a change of the
-   * membership; else a snapshot of it was installed.
+   * Reports the membership as of `index`. `isChange` is true if that entry is a membership change, and false
+   * if a snapshot was installed.
    */
   onMembers?(members: readonly ClusterMember[], index: number, isChange: boolean): void;
-  /** The member has read its disk and takes part from now on. */
+  /** The member has finished booting. */
   onRecovered(facts: RecoveryFacts): void;
-  /** The member can't go on (a disk error): it stops, as etcd does. */
+  /** The member stopped permanently, for example after a disk error. */
   onFailed(reason: string): void;
 }
 
@@ -32,37 +37,40 @@ export interface RecoveryFacts {
   readonly term: number;
   readonly vote: number;
   readonly commitIndex: number;
-  /** Where the log that was found begins: the entry (0, 0), or the one that its snapshot covers last. */
+  /** Index and term of the snapshot that the recovered log starts after; (0, 0) without a snapshot. */
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
-  /** The snapshot's backend had been received before the restart, and took the old one's place only now. */
+  /** True if a backend received before the restart was installed during this boot. */
   readonly backendReplaced: boolean;
   /** Index of the last entry whose effects the backend held. */
   readonly consistentIndex: number;
   readonly entries: readonly Entry[];
-  /** The members that the snapshot names; none without one. */
+  /** The members recorded in the snapshot. Empty without a snapshot. */
   readonly members: readonly ClusterMember[];
-  /** Bytes of a torn tail that the WAL's repair cut off. */
+  /** Size of the torn WAL tail that was truncated. */
   readonly cutBytes: number;
 }
 
-/** How full a member's queues are and how far its state is. Read after every input, so it is filled in, not made anew. */
+/** A member's queue depths and applied positions. Read after every input, so the object is reused. */
 export interface Gauges {
-  /** The most appends that this member ever had unanswered to one follower. */
+  /** Peak number of unacknowledged appends to any one follower. */
   inflightMessages: number;
-  /** Entries that are committed and not applied. */
+  /** Number of entries that are committed but not applied. */
   unappliedEntries: number;
-  /** Answers in the channel, and answers to requests in the control buffer, of the watch stream that has the most. */
-  watchAnswers: number;
+  /** Highest number of queued responses in any watch stream's event channel and control buffer. */
+  queuedWatchResponses: number;
   watchControls: number;
-  /** How long before the last tick the time of a proposal or read was over that still waits; at most 0 if it is not. */
+  /**
+   * How far past its deadline the oldest pending proposal or read was at the last tick; <= 0 if none is
+   * overdue.
+   */
   overdueNs: number;
   appliedIndex: number;
-  /** What the next commit of the backend says it holds. */
+  /** The consistent index that the next backend commit will record. */
   consistentIndex: number;
   compactRevision: number;
   finishedCompactRevision: number;
-  /** Who takes part, as raft counts. */
+  /** The current Raft configuration. */
   configuration: Configuration | null;
 }
 
@@ -70,7 +78,7 @@ export function emptyGauges(): Gauges {
   return {
     inflightMessages: 0,
     unappliedEntries: 0,
-    watchAnswers: 0,
+    queuedWatchResponses: 0,
     watchControls: 0,
     overdueNs: 0,
     appliedIndex: 0,

@@ -1,16 +1,17 @@
 /**
- * Requests that wait, and the three things they can wait for.
+ * Pending requests. A request can wait for one of three things.
  *
- * A write waits for its entry: it is proposed as soon as a leader is known, carries an id of its own, and is answered when the entry with
- * that id is applied here. What a change of leaders lost is never answered by an entry, so every request has a deadline.
+ * A write waits for its log entry. It is proposed with a unique id once a leader is known, and gets its
+ * response when this member applies the entry with that id. A leader change can lose the proposal, so every
+ * request has a deadline.
  *
- * A linearizable read needs no entry. The leader names its commit index and has a quorum confirm that it still leads; the read is served
- * when that much is applied here:
+ * A linearizable read waits for a read index. The leader records its commit index and confirms its leadership
+ * with a quorum. The read is served once this member has applied that index:
  *
- *     reads a, b     ask the leader (round 1)  ......  index 7, confirmed  ......  7 is applied: a and b are answered
- *     read c                    comes too late for round 1 ............  starts round 2
+ *     reads a, b     ReadIndex (round 1)  ......  index 7, confirmed  ......  7 applied: serve a and b
+ *     read c                 arrives too late for round 1 ..................  starts round 2
  *
- * What only the leader can answer, such as how long a lease has left, waits for that other member's answer.
+ * A request that only the leader can serve, such as a lease's remaining TTL, waits for the leader's response.
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { encodeRaftRequest, type RaftRequest } from '../api/raft_request.ts';
@@ -36,49 +37,48 @@ import type { MemberConfig } from './config.ts';
 import type { EtcdNetwork, EtcdPorts, MemberProgram, PeerCall } from './ports.ts';
 import type { MemberState } from './state.ts';
 
-/** A client's request that was admitted and waits for its answer. Plain data. */
+/** An admitted client request that is waiting for its response. Plain data. */
 export interface Invocation {
   readonly id: RequestId;
   readonly request: ClientRequest;
-  /** Who asks, as of admission; null without auth or without a token. */
+  /** The authenticated user at admission. Null if auth is off or the request has no token. */
   readonly auth: AuthInfo | null;
   readonly startedNs: number;
-  /** When it is answered with a timeout. */
+  /** When the request times out. */
   readonly deadlineNs: number;
-  /** Another member passed it on: `id` is that of its call. */
+  /** Set if another member forwarded the request. `id` then identifies the peer call. */
   readonly forPeer?: true;
 }
 
-/** A request of the v2 API on its way through the log. Plain data. */
+/** A v2 request that is going through the log. Plain data. */
 export interface V2Invocation extends Pick<Invocation, 'id' | 'startedNs' | 'deadlineNs'> {
   readonly auth: null;
   readonly forV2: true;
-  /** What it may add to the v2 store's tree. */
+  /** Upper bound on the bytes that the request adds to the v2 tree. */
   readonly bytes: number;
 }
 
-/** What an answer needs to know of its request. */
-export type Answerable = Pick<Invocation, 'id' | 'forPeer'> &
+/** The fields of a request that are needed to route its response. */
+export type ResponseTarget = Pick<Invocation, 'id' | 'forPeer'> &
   Partial<Pick<Invocation, 'request'> & Pick<V2Invocation, 'forV2'>>;
 
-/** A running member, as its parts see it. */
+/** The view of a running member that its components share. */
 export interface RequestContext {
   readonly config: MemberConfig;
   readonly ports: EtcdPorts;
   readonly node: RawNode;
   readonly state: MemberState;
-  /** How far the state is. */
   readonly applier: { readonly appliedIndex: number };
   readonly proposer: Proposer;
   readonly reads: ReadQueue;
   readonly peers: PeerCalls;
   readonly links: PeerLinks;
-  /** When this member's present leader was elected, as far as it knows. */
+  /** When this member learned of the current leader. */
   readonly leaderSinceNs: number;
-  /** This member leads, and a quorum has confirmed it since it last stood still. */
-  leadsSurely(): boolean;
-  /** To the client, or to the member that asks for its client. */
-  respond(invocation: Answerable, response: ClientResponse): void;
+  /** Whether this member is the leader and a quorum has confirmed that since its last process pause. */
+  isConfirmedLeader(): boolean;
+  /** Sends the response to the client, or to the member that forwarded the request. */
+  respond(invocation: ResponseTarget, response: ClientResponse): void;
 }
 
 export function isLeader({ node }: RequestContext): boolean {
@@ -87,9 +87,12 @@ export function isLeader({ node }: RequestContext): boolean {
 
 const noInvocations: readonly Invocation[] = [];
 
-/** Removes and returns those whose time is over. They need not be the first: a request that waited elsewhere before keeps its deadline. */
+/**
+ * Removes and returns the requests past their deadline. The array is not sorted by deadline, because a
+ * request keeps its deadline when it moves between queues.
+ */
 export function takeExpired(invocations: Invocation[], nowNs: number): readonly Invocation[] {
-  // Asked at every tick; mostly nobody waits.
+  // Fast path: this runs on every tick and the array is usually empty.
   if (invocations.length === 0) return noInvocations;
   const expired = invocations.filter(({ deadlineNs }) => deadlineNs <= nowNs);
   if (expired.length === 0) return expired;
@@ -99,35 +102,35 @@ export function takeExpired(invocations: Invocation[], nowNs: number): readonly 
   return expired;
 }
 
-// --- who else will apply it
+// --- mixed clusters
 
-/** What the other members run. */
+/** The implementation that each other member runs. */
 export function otherPrograms({ state, config, ports }: RequestContext): readonly MemberProgram[] {
   const others = state.membership.list().filter(({ id }) => id !== config.id);
   return others.map(({ id }) => ports.network.programOf?.(id) ?? 'detcd');
 }
 
-/** Whether members of a real etcd are, or may be, in the cluster. */
-export function isAmongOthers(context: RequestContext): boolean {
+/** Whether the cluster includes, or may include, real etcd members. */
+export function isMixedCluster(context: RequestContext): boolean {
   return otherPrograms(context).some((program) => program !== 'detcd');
 }
 
 // --- writes wait for their entry
 
-/** Who waits for an entry to be applied, and what is to be done then. */
+/** A request that waits for an entry to be applied. `kind` determines what happens then. */
 export type Waiter = V3Waiter | { readonly kind: 'v2'; readonly invocation: V2Invocation };
 
 export type V3Waiter =
-  /** The entry's result is the client's answer. */
+  /** The entry's result is the response to the client. */
   | { readonly kind: 'client'; readonly invocation: Invocation }
   /** A checkpoint that must be applied before the lease is renewed. */
   | { readonly kind: 'renewal'; readonly invocation: Invocation; readonly pending: PendingRenewal }
-  /** A login that is void if the auth revision moved since the password was compared. */
+  /** A login. It is retried if the auth revision changed after the password check. */
   | { readonly kind: 'authenticate'; readonly invocation: Invocation; readonly revision: number };
 
 const noWaiters: readonly Waiter[] = [];
 
-/** Proposes what a client asked for; its answer is the entry's result. */
+/** Proposes a client's request. Responds with an error if the apply backlog or the request is too large. */
 export function propose(
   context: RequestContext,
   request: Parameters<Proposer['propose']>[0],
@@ -147,37 +150,37 @@ type Payload =
   | { readonly kind: 'entry'; readonly data: Uint8Array }
   | { readonly kind: 'confChange'; readonly change: ConfChange };
 
-interface Pending {
+interface PendingProposal {
   readonly id: number;
   readonly deadlineNs: number;
   readonly payload: Payload;
 }
 
 /**
- * Requests on their way through the log: proposed when there is a leader to propose to (as etcd's node blocks them until then),
- * matched with their entries by id, given up when their time is over.
+ * Tracks proposals. It queues them until a leader is known (as etcd's node does), matches applied entries to
+ * waiters by id, and expires waiters at their deadline.
  */
 export class Proposer {
-  /** What the writes that wait may add to the v2 store's tree. */
+  /** Upper bound on the bytes that pending v2 writes add to the v2 tree. */
   v2Bytes = 0;
   private readonly ids: ProposalIds;
   private readonly waiters = new Map<number, Waiter>();
-  private pending: Pending[] = [];
-  /** Whether etcd 3.4 is, or may be, among them. */
+  private pending: PendingProposal[] = [];
+  /** Whether the cluster includes, or may include, an etcd 3.4 member. */
   private readonly has34: () => boolean;
 
-  /** `members`: who is in the cluster, as far as this member knows. */
+  /** `members` returns the current membership as this member knows it. */
   constructor(member: NodeId, members: () => readonly { readonly id: NodeId }[], has34 = () => false) {
     this.ids = new ProposalIds(member, members);
     this.has34 = has34;
   }
 
-  /** An id that no other request of this cluster has. */
+  /** Returns an id that is unique in the cluster. */
   nextId(nowNs: number): number {
     return this.ids.next(nowNs);
   }
 
-  /** False if the entry would be too large; nothing is proposed then. */
+  /** Queues a proposal. Returns false and queues nothing if the entry would be too large. */
   propose(request: RaftRequest, auth: AuthInfo | null, waiter: Waiter | null, nowNs: number): boolean {
     const ID = this.ids.next(nowNs);
     const by = auth === null ? { ID } : { ID, username: auth.username, auth_revision: auth.revision };
@@ -188,7 +191,7 @@ export class Proposer {
     return true;
   }
 
-  /** False if the entry would be too large; nothing is proposed then. */
+  /** Queues a proposal. Returns false and queues nothing if the entry would be too large. */
   proposeV2(request: V2Request, nowNs: number, waiter: Waiter | null = null): boolean {
     const id = this.ids.next(nowNs);
     const data = encodeV2Request({ ...request, id: BigInt(id) });
@@ -206,16 +209,20 @@ export class Proposer {
     const deadlineNs = waiter?.invocation.deadlineNs ?? nowNs + requestTimeoutMs * nsPerMs;
     if (waiter !== null) this.waiters.set(id, waiter);
     if (waiter?.kind === 'v2') this.v2Bytes += waiter.invocation.bytes;
-    // Not `id` first: V8 gives objects that begin alike one hidden class, and wide ids would make doubles of raft's small ones.
+    // Do not put `id` first. V8 would share a hidden class with Raft's objects, and these large ids would
+    // turn their small integer ids into doubles.
     this.pending.push({ payload, id, deadlineNs });
   }
 
-  /** Whether something waits, and can be proposed now. */
+  /** Whether proposals are queued and a leader is known. */
   isReady(node: RawNode): boolean {
     return this.pending.length > 0 && node.leader !== noNode;
   }
 
-  /** Proposes what waits if a leader is known. Returns the waiters of what raft dropped: it is in no log. */
+  /**
+   * Passes queued proposals to Raft if a leader is known. Returns the waiters of proposals that Raft dropped,
+   * which are definitely not in any log.
+   */
   flush(node: RawNode, nowNs: number): readonly Waiter[] {
     if (!this.isReady(node)) return noWaiters;
     const dropped: Waiter[] = [];
@@ -231,7 +238,9 @@ export class Proposer {
     return dropped;
   }
 
-  /** Removes and returns who waits for the entry, if it came from here and its time is not over. */
+  /**
+   * Removes and returns the entry's waiter. Undefined if another member proposed the entry or it timed out.
+   */
   take(id: number): Waiter | undefined {
     const waiter = this.waiters.get(id);
     if (waiter !== undefined) this.waiters.delete(id);
@@ -239,14 +248,14 @@ export class Proposer {
     return waiter;
   }
 
-  /** When the time of what has waited longest for a leader is over; Infinity if nothing waits. */
+  /** Deadline of the oldest proposal that is waiting for a leader, or Infinity if there is none. */
   get oldestDeadlineNs(): number {
     return this.pending[0]?.deadlineNs ?? Infinity;
   }
 
-  /** Removes and returns all whose deadline has come, in the order of their proposals. */
+  /** Removes and returns the waiters past their deadline, in proposal order. */
   takeExpired(nowNs: number): readonly Waiter[] {
-    // What nobody waits for any more must not pile up while there is no leader.
+    // Drop expired proposals so that they do not pile up while there is no leader.
     if (this.pending.length > 0) this.pending = this.pending.filter(({ deadlineNs }) => deadlineNs > nowNs);
     if (this.waiters.size === 0) return noWaiters;
     const out: Waiter[] = [];
@@ -259,14 +268,17 @@ export class Proposer {
   }
 }
 
-/** Microseconds below the prefix: more than a clock of 53 bits of nanoseconds can count. */
+/** Range of an id's time part, in microseconds. It covers more than a 53-bit nanosecond clock can count. */
 const idSpan = 2 ** 44;
-/** What is left of 53 bits. */
+/** Number of prefixes: 53 - 44 = 9 bits. */
 const prefixes = 512;
-/** Members with ids below this differ in their first piece. */
+/** Members with ids below this have distinct first candidate prefixes. */
 const smallIds = 64;
 
-/** Pieces of a member's id, each of which may be its prefix: the first follows from the low 6 bits, the others from 9 bits each. */
+/**
+ * Candidate prefixes for a member. The first comes from the low 6 bits of its id, the others from 9 bits
+ * each.
+ */
 function prefixesOf(member: NodeId): readonly number[] {
   const pieces = [(member % smallIds) * (prefixes / smallIds)];
   for (let rest = Math.floor(member / smallIds); rest > 0; rest = Math.floor(rest / prefixes)) {
@@ -276,8 +288,9 @@ function prefixesOf(member: NodeId): readonly number[] {
 }
 
 /**
- * The first piece of this member's id that is no piece of another's. So two members that know each other never choose the same, whatever
- * else each of them knows, and neither do two of which only one knows the other. etcd takes 16 bits of the id and leaves it to chance.
+ * Returns this member's first candidate prefix that is not a candidate of any of `others`. Two members
+ * therefore choose different prefixes as long as at least one knows of the other. etcd uses 16 bits of the
+ * member id and accepts the risk of a collision.
  */
 export function proposalPrefix(member: NodeId, others: readonly NodeId[]): number {
   const taken = new Set(others.flatMap((other) => (other === member ? [] : prefixesOf(other))));
@@ -286,8 +299,8 @@ export function proposalPrefix(member: NodeId, others: readonly NodeId[]): numbe
 }
 
 /**
- * Ids that match an applied entry to the request that waits for it, as etcd's idutil: the member's prefix, then time, so that
- * an entry proposed before a restart is never taken for one proposed after it.
+ * Generates the ids that match applied entries to waiting requests, like etcd's idutil. An id is the member's
+ * prefix followed by a timestamp, so ids from before and after a restart do not collide.
  */
 export class ProposalIds {
   private readonly member: NodeId;
@@ -296,7 +309,7 @@ export class ProposalIds {
   private prefix = 0;
   private last = 0;
 
-  /** `members`: who is in the cluster; the same array as long as nothing changes. */
+  /** `members` returns the current membership. It must return the same array until the membership changes. */
   constructor(member: NodeId, members: () => readonly { readonly id: NodeId }[]) {
     this.member = member;
     this.members = members;
@@ -317,37 +330,37 @@ export class ProposalIds {
 
 // --- linearizable reads wait for an index
 
-/** One question to the leader, and the reads that its answer lets go. */
-interface Round {
+/** One ReadIndex request and the batch of reads that wait for it. */
+interface ReadRound {
   readonly context: ByteString;
   readonly invocations: Invocation[];
-  /** The log index to have applied before reading; -1: not known yet. */
+  /** The index that must be applied before the reads are served; -1 until the leader responds. */
   index: number;
   readonly begunNs: number;
   sentNs: number;
 }
 
 /**
- * Linearizable reads (Raft thesis 6.4; etcd: linearizableReadLoop): the leader tells its commit index once a quorum has confirmed
- * that it still leads, and the read is served here when that much is applied. One question is open at a time; reads that come
- * meanwhile share the next one.
+ * Batches linearizable reads (Raft thesis 6.4; etcd: linearizableReadLoop). The leader returns its commit
+ * index once a quorum has confirmed its leadership, and the reads are served when this member has applied
+ * that index. One ReadIndex request is in flight at a time; reads that arrive meanwhile share the next one.
  */
 export class ReadQueue {
   private readonly node: RawNode;
-  private round: Round | null = null;
+  private round: ReadRound | null = null;
   private waiting: Invocation[] = [];
   private rounds = 0;
-  /** When the last question that a quorum has answered was begun. */
+  /** Start time of the last round that a quorum confirmed. */
   confirmedNs = -Infinity;
 
   constructor(node: RawNode) {
     this.node = node;
   }
 
-  /** When the time of the read that has waited longest is over; Infinity if none waits. */
+  /** Deadline of the oldest pending read, or Infinity if there is none. */
   get oldestDeadlineNs(): number {
-    const asked = this.round?.invocations[0]?.deadlineNs ?? Infinity;
-    return Math.min(asked, this.waiting[0]?.deadlineNs ?? Infinity);
+    const inRound = this.round?.invocations[0]?.deadlineNs ?? Infinity;
+    return Math.min(inRound, this.waiting[0]?.deadlineNs ?? Infinity);
   }
 
   add(invocation: Invocation, nowNs: number): void {
@@ -355,13 +368,13 @@ export class ReadQueue {
     if (this.round === null) this.begin(nowNs);
   }
 
-  /** Asks whether this member still leads, if nobody else does: `confirmedNs`. */
+  /** Starts a round, unless one is in flight, to confirm leadership and update `confirmedNs`. */
   probe(nowNs: number): void {
     if (this.round === null) this.begin(nowNs);
   }
 
   private begin(nowNs: number): void {
-    // Unique per member and round: a late answer to an earlier question must not pass for this one's.
+    // Unique per member and round, so that a late response to an earlier round is ignored.
     const context = fromText(`${this.node.id.toString(16)}.${nowNs.toString(16)}.${++this.rounds}`);
     this.round = { context, invocations: this.waiting, index: -1, begunNs: nowNs, sentNs: nowNs };
     this.waiting = [];
@@ -372,7 +385,7 @@ export class ReadQueue {
     const { node } = this;
     const { voters, outgoing } = node.raft.config;
     const isAlone = node.role === 'leader' && voters.length === 1 && outgoing.length === 0;
-    // Also who leads alone must ask: raft may know only later how much of the log is committed.
+    // Even a single-voter leader must go through Raft, because its commit index may not be current yet.
     if (isAlone && node.raft.settings.bugs.has('singleton-reads-early')) {
       this.onReadState({ context, index: node.commitIndex });
     } else node.readIndex(context);
@@ -390,15 +403,15 @@ export class ReadQueue {
     return round !== null && round.index >= 0 && round.index <= appliedIndex;
   }
 
-  /** The reads that `isReady` tells of. */
+  /** Removes and returns the reads of the finished round. Requires `isReady`. */
   takeReady(nowNs: number): readonly Invocation[] {
-    const { invocations } = assertDefined(this.round, 'a question that was answered');
+    const { invocations } = assertDefined(this.round, 'the finished ReadIndex round');
     this.round = null;
     if (this.waiting.length > 0) this.begin(nowNs);
     return invocations;
   }
 
-  /** Asks again what may have been lost; returns the reads whose time is up. */
+  /** Retries a ReadIndex request that may have been lost. Returns the reads that timed out. */
   tick(nowNs: number): readonly Invocation[] {
     const { round } = this;
     const expired = takeExpired(this.waiting, nowNs);
@@ -422,7 +435,9 @@ export class ReadQueue {
     return invocations;
   }
 
-  /** Another member leads: the question that is open may never be answered. Returns who asked it. */
+  /**
+   * Abandons the round in flight, which may never get a response after a leader change. Returns its reads.
+   */
   onLeaderChanged(nowNs: number): readonly Invocation[] {
     const { round } = this;
     if (round === null || round.index >= 0) return [];
@@ -432,24 +447,24 @@ export class ReadQueue {
   }
 }
 
-// --- what only another member can answer
+// --- calls to other members
 
-/** What the answer is for. */
-type Purpose =
-  /** A client's request that was passed on. */
+/** Why a peer call was made. */
+type CallPurpose =
+  /** A forwarded client request. */
   | { readonly kind: 'invocation'; readonly invocation: Invocation }
-  /** The leader compares versions. */
+  /** The leader's version check. */
   | { readonly kind: 'version'; readonly member: NodeId }
-  /** The leader compares data. */
+  /** The leader's corruption check. */
   | { readonly kind: 'hash'; readonly member: NodeId }
-  /** Is it there? */
+  /** A connectivity probe. */
   | { readonly kind: 'probe'; readonly member: NodeId };
 
-/** Questions to other members whose answers are awaited. */
+/** Calls to other members that are waiting for a response. */
 export class PeerCalls {
   private readonly network: EtcdNetwork;
-  private readonly open = new Map<Token, Purpose>();
-  /** How many of them are clients' requests: the others are waited for without end. */
+  private readonly open = new Map<Token, CallPurpose>();
+  /** Number of open calls that are forwarded client requests. Only those have a deadline. */
   private invocations = 0;
   private issued = 0;
 
@@ -457,22 +472,22 @@ export class PeerCalls {
     this.network = network;
   }
 
-  call(to: NodeId, call: PeerCall, purpose: Purpose): void {
+  call(to: NodeId, call: PeerCall, purpose: CallPurpose): void {
     const token = ++this.issued;
     this.open.set(token, purpose);
     if (purpose.kind === 'invocation') this.invocations++;
     this.network.callPeer(to, call, token);
   }
 
-  /** What the answer that came is for; undefined for an answer to nothing. */
-  take(token: Token): Purpose | undefined {
+  /** Removes the call and returns its purpose, or undefined for an unknown token. */
+  take(token: Token): CallPurpose | undefined {
     const purpose = this.open.get(token);
     this.open.delete(token);
     if (purpose?.kind === 'invocation') this.invocations--;
     return purpose;
   }
 
-  /** Removes and returns what was passed on for clients whose time is over. */
+  /** Removes and returns the forwarded client requests that are past their deadline. */
   takeExpired(nowNs: number): readonly Invocation[] {
     if (this.invocations === 0) return noInvocations;
     const expired: Invocation[] = [];
@@ -486,52 +501,53 @@ export class PeerCalls {
   }
 }
 
-// --- which members can be reached, and why a request ran out of time
+// --- peer connectivity and timeout causes
 
 interface Link {
-  heardNs: number;
+  lastContactNs: number;
   probedNs: number;
-  /** Heard from regularly since then. */
+  /** Start of the current period of uninterrupted contact. */
   activeSinceNs: number;
 }
 
-const nobody: readonly NodeId[] = [];
+const noPeers: readonly NodeId[] = [];
 
-/** Since when this member has been hearing from each of the others (etcd: rafthttp's ActiveSince). */
+/** Tracks how long each peer has been continuously connected (etcd: rafthttp's ActiveSince). */
 export class PeerLinks {
   private readonly links = new Map<NodeId, Link>();
   private readonly silenceNs: number;
-  /** The peers that were asked about last, and before when none of them is due. */
-  private asked: readonly { readonly id: NodeId }[] = [];
+  /** Cache for `due`: the last peer list, and the earliest time at which one of those peers needs a probe. */
+  private lastPeers: readonly { readonly id: NodeId }[] = [];
   private quietUntilNs = -Infinity;
 
-  /** A peer that is not heard from for `silenceNs` counts as disconnected. */
+  /** A peer that sends nothing for `silenceNs` counts as disconnected. */
   constructor(silenceNs: number) {
     this.silenceNs = silenceNs;
   }
 
-  heard(from: NodeId, nowNs: number): void {
+  recordContact(from: NodeId, nowNs: number): void {
     const link = this.links.get(from);
-    if (link === undefined) this.links.set(from, { heardNs: nowNs, probedNs: nowNs, activeSinceNs: nowNs });
+    if (link === undefined) this.links.set(from, { lastContactNs: nowNs, probedNs: nowNs, activeSinceNs: nowNs });
     else {
-      if (nowNs - link.heardNs > this.silenceNs) link.activeSinceNs = nowNs;
-      link.heardNs = nowNs;
+      if (nowNs - link.lastContactNs > this.silenceNs) link.activeSinceNs = nowNs;
+      link.lastContactNs = nowNs;
     }
   }
 
-  /** Whether the peer has been heard from without a longer pause from then until now. */
+  /** Whether the peer has been continuously connected since `sinceNs`. */
   connectedSince(peer: NodeId, sinceNs: number, nowNs: number): boolean {
     const link = this.links.get(peer);
-    return link !== undefined && link.activeSinceNs <= sinceNs && nowNs - link.heardNs <= this.silenceNs;
+    return link !== undefined && link.activeSinceNs <= sinceNs && nowNs - link.lastContactNs <= this.silenceNs;
   }
 
   /**
-   * Those of these peers that it is time to ask whether they are there: followers tell each other nothing by themselves. Called at
-   * every tick; as what is heard only puts a peer's time off, nobody is looked at before the time that was earliest at the last look.
+   * Returns the peers that are due for a probe. Probes are needed because followers do not otherwise exchange
+   * messages. This runs on every tick. Receiving a message only postpones a probe, so the scan is skipped
+   * until the earliest due time found by the previous scan.
    */
   due(peers: readonly { readonly id: NodeId }[], own: NodeId, nowNs: number): readonly NodeId[] {
-    if (peers === this.asked && nowNs < this.quietUntilNs) return nobody;
-    this.asked = peers;
+    if (peers === this.lastPeers && nowNs < this.quietUntilNs) return noPeers;
+    this.lastPeers = peers;
     this.quietUntilNs = Infinity;
     const due: NodeId[] = [];
     for (const { id } of peers) if (id !== own && this.probes(id, nowNs)) due.push(id);
@@ -541,11 +557,11 @@ export class PeerLinks {
   private probes(peer: NodeId, nowNs: number): boolean {
     let link = this.links.get(peer);
     if (link === undefined) {
-      link = { heardNs: -Infinity, probedNs: -Infinity, activeSinceNs: Infinity };
+      link = { lastContactNs: -Infinity, probedNs: -Infinity, activeSinceNs: Infinity };
       this.links.set(peer, link);
     }
     const intervalNs = linkProbeIntervalMs * nsPerMs;
-    const dueNs = Math.max(link.heardNs, link.probedNs) + intervalNs;
+    const dueNs = Math.max(link.lastContactNs, link.probedNs) + intervalNs;
     const isDue = nowNs >= dueNs;
     if (isDue) link.probedNs = nowNs;
     this.quietUntilNs = Math.min(this.quietUntilNs, isDue ? nowNs + intervalNs : dueNs);
@@ -554,7 +570,7 @@ export class PeerLinks {
 
   isActive(peer: NodeId, nowNs: number): boolean {
     const link = this.links.get(peer);
-    return link !== undefined && nowNs - link.heardNs <= this.silenceNs;
+    return link !== undefined && nowNs - link.lastContactNs <= this.silenceNs;
   }
 
   forget(peer: NodeId): void {
@@ -563,10 +579,10 @@ export class PeerLinks {
 }
 
 /**
- * Why a request ran out of time, as far as this member can tell (etcd: parseProposeCtxErr): the leader it was meant for failed, or
- * the connection to it, or to a quorum, was not there all the time.
+ * Chooses the timeout error by its likely cause (etcd: parseProposeCtxErr): a leader failure, a lost
+ * connection to the leader or to a quorum, or neither.
  */
-export function timeoutOf(
+export function timeoutErrorOf(
   context: RequestContext,
   { startedNs }: Pick<Invocation, 'startedNs'>,
 ): ErrorResponse {

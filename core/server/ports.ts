@@ -1,8 +1,8 @@
 /**
- * What a member exchanges with the world: messages, requests and answers, calls to other members, syncs of the disk and timers.
+ * A member's I/O: Raft messages, client requests and responses, peer calls, disk syncs and timers.
  *
- * Whoever waits for a sync gives it a token, and the completion comes back with the same one. A token is a number, not a callback, so that
- * what is under way stays plain data.
+ * The caller of a sync passes a token, and the completion carries the same token. Tokens are numbers rather
+ * than callbacks, so that in-flight operations stay plain data.
  */
 import type { MemberId, MemberPromoteResponse } from '../api/cluster.ts';
 import type { ErrorResponse } from '../api/errors.ts';
@@ -13,29 +13,29 @@ import type { NodeId, RequestId } from '../base/ids.ts';
 import type { BytesOnDemand, Disk, Network, Ports, Token, Traffic } from '../ports.ts';
 import type { Message } from '../raft/message.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
-import type { AppliedV2 } from '../store/v2/request.ts';
+import type { V2ApplyResult } from '../store/v2/request.ts';
 
-/** `unknown`: the member has not been reached since this one was started. */
+/** The implementation that a member runs; `unknown` if it has not been reached since this member started. */
 export type MemberProgram = 'detcd' | 'etcd' | 'unknown';
 
-/** What travels to and from a member of etcd. */
+/** The types that an etcd member sends and receives. */
 export interface EtcdTraffic extends Traffic {
   readonly message: Message;
   readonly request: ClientRequest;
   readonly response: ClientResponse;
   readonly watchRequest: WatchRequest;
   readonly watchResponse: WatchResponse;
-  readonly peerCall: PeerCall;
-  readonly peerAnswer: PeerAnswer;
+  readonly peerRequest: PeerCall;
+  readonly peerResponse: PeerResponse;
 }
 
-/** What became of a request of the v2 API; `refused`: this member can't tell, or it is in no log. */
-export type V2Answer = AppliedV2 | { readonly kind: 'refused'; readonly reason: ErrorResponse };
+/** The result of a v2 request. `refused` means that it was not proposed or that its outcome is unknown. */
+export type V2Result = V2ApplyResult | { readonly kind: 'refused'; readonly reason: ErrorResponse };
 
 export interface EtcdNetwork extends Network<EtcdTraffic> {
-  /** Answers a request of the v2 API; absent where nobody makes any. */
-  respondV2?(request: RequestId, answer: V2Answer): void;
-  /** What another member runs, as it said itself when it was reached last. Absent: all run detcd. */
+  /** Responds to a v2 request. Absent if the host does not serve the v2 API. */
+  respondV2?(request: RequestId, result: V2Result): void;
+  /** The implementation that a peer reported at the last contact. If absent, all members run detcd. */
   programOf?(member: NodeId): MemberProgram;
 }
 
@@ -43,25 +43,25 @@ export interface EtcdPorts extends Ports<EtcdTraffic> {
   readonly network: EtcdNetwork;
 }
 
-/** What members ask each other besides raft's messages: in a real etcd, HTTP calls on the peer address. */
+/** Calls between members other than Raft messages. In etcd these are HTTP requests to the peer URL. */
 export type PeerCall =
-  /** POST /leases: renew a lease; only the leader can. */
+  /** POST /leases: renews a lease on the leader. */
   | { readonly kind: 'lease_keep_alive'; readonly ID: LeaseId }
   /** POST /leases/internal */
   | { readonly kind: 'lease_time_to_live'; readonly ID: LeaseId; readonly keys: boolean }
-  /** POST /members/promote/<id>: only the leader knows how far a learner is. */
+  /** POST /members/promote/<id>: only the leader knows a learner's progress. */
   | { readonly kind: 'member_promote'; readonly ID: MemberId }
   /** GET /version */
   | { readonly kind: 'version' }
   /** GET /members/hashkv */
   | { readonly kind: 'hash_kv'; readonly revision: number };
 
-export type PeerAnswer =
-  /** Seconds; 0: there is no such lease. */
+export type PeerResponse =
+  /** `ttl` is in seconds, and 0 if the lease does not exist. */
   | { readonly kind: 'lease_keep_alive'; readonly ttl: number }
   | {
       readonly kind: 'lease_time_to_live';
-      /** Seconds left; -1: there is no such lease. */
+      /** Remaining seconds, or -1 if the lease does not exist. */
       readonly ttl: number;
       readonly grantedTtl: number;
       readonly keys: readonly ByteString[];
@@ -74,23 +74,23 @@ export type PeerAnswer =
       readonly compactRevision: number;
       readonly hash: number;
     }
-  /** 410 Gone: the member that asks was removed from the cluster, and may not know it. */
+  /** 410 Gone: the calling member was removed from the cluster and may not know that yet. */
   | { readonly kind: 'removed' }
-  /** No answer to anything: a message to this member was lost, as its connection tells. */
+  /** Not a response to a call: the transport reports that a message to `member` was lost. */
   | { readonly kind: 'unreachable'; readonly member: NodeId }
-  /** The member asked can't tell: it does not lead, or can't read the revision. */
+  /** The peer cannot serve the call: it is not the leader, or cannot read the revision. */
   | { readonly kind: 'refused' };
 
-/** Who gets a disk completion: the token's remainder by `owners`. */
+/** The component that receives a disk completion, encoded as `token % owners`. */
 export const Owner = {
   wal: 0,
   publisher: 1,
-  nobody: 2,
+  none: 2,
   raftLoop: 3,
   snapshot: 4,
   receipt: 5,
   backend: 6,
-  answer: 7,
+  maintenance: 7,
 } as const;
 export type Owner = (typeof Owner)[keyof typeof Owner];
 
@@ -100,13 +100,13 @@ export function ownerOf(token: Token): number {
   return token % owners;
 }
 
-/** The log waits for all of its steps, and the publisher does one at a time, so one token each is enough. */
+/** One token each is enough: the WAL waits for all of its steps, and the publisher runs one at a time. */
 export const walStepToken: Token = Owner.wal;
 export const publisherStepToken: Token = Owner.publisher;
-/** For what nobody waits for. */
-export const nobodyToken: Token = Owner.nobody;
+/** Token for syncs whose completion is ignored. */
+export const ignoredToken: Token = Owner.none;
 
-/** Gives out tokens, each once. */
+/** Issues unique tokens. */
 export class Tokens {
   private issued = 0;
 
@@ -116,7 +116,7 @@ export class Tokens {
   }
 }
 
-/** What a timer is for. */
+/** Timer tokens. */
 export const Timer = {
   tick: 0,
   commit: 1,
@@ -130,32 +130,32 @@ export const Timer = {
   v2Sync: 9,
 } as const;
 
-/** The disk, with a mark for each sync that is under way, which comes back when it is completed. */
+/** A disk wrapper that attaches a mark to each sync in flight and returns the mark on completion. */
 export class MarkedSyncs<Mark> implements Disk {
   private readonly disk: Disk;
   private readonly mark: (path: string) => Mark;
   /** Oldest first. */
-  private readonly underWay: { readonly token: Token; readonly mark: Mark }[] = [];
+  private readonly inFlight: { readonly token: Token; readonly mark: Mark }[] = [];
 
-  /** `mark`: called at the start of each sync, of a file or of a directory. */
+  /** `mark` is called at the start of each file or directory sync. */
   constructor(disk: Disk, mark: (path: string) => Mark) {
     this.disk = disk;
     this.mark = mark;
   }
 
-  /** The mark of the sync that has just completed; of several with one token, the oldest. Call once for each. */
+  /** Removes and returns the mark of the oldest sync with this token. Call it once per completion. */
   completed(token: Token): Mark | undefined {
-    const at = this.underWay.findIndex((sync) => sync.token === token);
-    return at < 0 ? undefined : this.underWay.splice(at, 1)[0]?.mark;
+    const at = this.inFlight.findIndex((sync) => sync.token === token);
+    return at < 0 ? undefined : this.inFlight.splice(at, 1)[0]?.mark;
   }
 
   sync(path: string, token: Token): void {
-    this.underWay.push({ token, mark: this.mark(path) });
+    this.inFlight.push({ token, mark: this.mark(path) });
     this.disk.sync(path, token);
   }
 
   syncDirectory(path: string, token: Token): void {
-    this.underWay.push({ token, mark: this.mark(path) });
+    this.inFlight.push({ token, mark: this.mark(path) });
     this.disk.syncDirectory(path, token);
   }
 

@@ -1,14 +1,14 @@
 /**
- * The loop that drives raft, in etcd's order (raftNode.start), and what waits for which fsync.
+ * The Ready loop that drives Raft, in the same order as etcd's raftNode.start:
  *
- *     1  committed entries that are on this disk are applied
- *     2  a leader sends its appends at once, in parallel with its own disk (Raft thesis, section 10.2.1)
- *     3  a snapshot's file is written and synced, then its record in the log
- *     4  new entries, term and vote are written to the log and synced
- *     5  after the sync: a received snapshot takes the state machine's place; everybody else sends; votes and acknowledgements leave
+ *     1  apply the committed entries that are already on this disk
+ *     2  a leader sends its appends now, in parallel with its own write (Raft thesis, section 10.2.1)
+ *     3  write and sync the snapshot file, if any, then write its WAL record
+ *     4  write new entries, term and vote to the WAL, and sync
+ *     5  after the sync: install a received snapshot; send non-leader messages, votes and acknowledgements
  *
- * One Ready is in work at a time. While its sync is under way, raft goes on taking messages and ticks, and what they bring waits for the
- * next Ready, so writes are batched by themselves.
+ * One Ready is processed at a time. During its sync, Raft keeps accepting messages and ticks. Their effects
+ * go into the next Ready, which batches writes automatically.
  */
 import { assert, assertDefined } from '../base/assert.ts';
 import type { BugSwitches } from '../bugs.ts';
@@ -25,18 +25,18 @@ import type { FailpointSite } from './config.ts';
 import type { MemberObserver } from './observer.ts';
 import { Owner, type Tokens } from './ports.ts';
 
-/** What the loop does with what raft hands out. */
+/** The callbacks through which the loop delivers the contents of a Ready. */
 export interface RaftLoopHost {
-  /** Applies entries that are committed, and on this disk. */
+  /** Applies entries that are committed and on this member's disk. */
   readonly applier: { apply(entries: readonly Entry[]): void };
   readonly reads: { onReadState(state: ReadState): void };
   onSoftState(state: SoftState): void;
-  /** A snapshot is in the stable log: it replaces the state machine. */
+  /** Replaces the state machine with a snapshot that is now durable. */
   applySnapshot(snapshot: Snapshot): void;
-  /** What was applied last is in the stable log now. */
+  /** Called after each Ready, when all applied entries are in the stable log. */
   onStored(): void;
   send(message: Message): void;
-  /** A snapshot's message needs the state that it stands for. */
+  /** Sends a MsgSnap together with the state that it describes. */
   sendSnapshot(message: SnapMessage): void;
 }
 
@@ -54,25 +54,25 @@ interface RaftLoopParts {
 
 const noToken: Token = -1;
 
-/** What the Ready in work waits for: the file of its snapshot, or the log. */
+/** The sync that the current Ready is waiting for: the snapshot file or the WAL. */
 type Stage = 'snapshotFile' | 'log';
 
 export class RaftLoop {
   private readonly parts: RaftLoopParts;
-  private inWork: Ready | null = null;
+  private current: Ready | null = null;
   private stage: Stage = 'log';
   private token: Token = noToken;
   private recoveryToken: Token = noToken;
-  /** Whether this node led when the Ready in work was begun. */
-  private leadsInWork = false;
-  /** Committed entries that the state machine gets with the next ones: nothing, but for a planted bug. */
+  /** Whether this node was the leader when it started the current Ready. */
+  private wasLeader = false;
+  /** Committed entries whose application is deferred. Empty unless a bug is injected. */
   private readonly late: Entry[] = [];
 
   constructor(parts: RaftLoopParts) {
     this.parts = parts;
   }
 
-  /** Call once before all else. What a recovered log holds may still be in the page cache: nothing may rest on it unsynced. */
+  /** Call once, first. A recovered WAL may exist only in the page cache, so it is synced before any Ready. */
   start(recovered: boolean): void {
     if (recovered) {
       this.recoveryToken = this.parts.tokens.next(Owner.raftLoop);
@@ -81,26 +81,29 @@ export class RaftLoop {
     this.pump();
   }
 
-  /** Handles all that raft has ready, until something must wait for the disk. Call after every input. Returns whether there was anything. */
+  /**
+   * Processes Readys until one must wait for the disk. Call it after every input. Returns whether it did any
+   * work.
+   */
   pump(): boolean {
     if (this.recoveryToken !== noToken) return false;
     const { node } = this.parts;
     let worked = false;
-    for (; this.inWork === null && node.hasReady(); worked = true) this.begin(node.ready());
+    for (; this.current === null && node.hasReady(); worked = true) this.begin(node.ready());
     return worked;
   }
 
   private begin(ready: Ready): void {
     const { host, node, snapshotter, tokens, failpoint } = this.parts;
-    this.inWork = ready;
+    this.current = ready;
     if (ready.softState !== null) host.onSoftState(ready.softState);
     const readState = ready.readStates.at(-1);
     if (readState !== undefined) host.reads.onReadState(readState);
-    // Entries after a snapshot wait until it has become the state they build on.
+    // Entries that follow a snapshot are applied after the snapshot is installed.
     if (ready.snapshot === null && ready.committedEntries.length > 0) this.apply(ready, 'on disk');
     // The leader may send its appends in parallel with writing them itself (Raft thesis, section 10.2.1).
-    this.leadsInWork = node.role === 'leader';
-    if (this.leadsInWork) {
+    this.wasLeader = node.role === 'leader';
+    if (this.wasLeader) {
       failpoint('raftBeforeLeaderSend');
       this.send(ready.messages);
     }
@@ -115,9 +118,12 @@ export class RaftLoop {
   }
 
   /**
-   * Comes before anything of this Ready is sent. Raft relies on that: a member that acknowledges entries must have applied all changes of
-   * the membership that it knows to be committed (etcd: raftNode.start waits for them). Entries that are new to this member and committed
-   * already wait for the sync: the backend must never be durable with what the log may lose (etcd: shouldWaitWALSync, issue 14370).
+   * Applies the committed entries that are already on disk, or those that were just synced.
+   *
+   * The first call precedes all sends of this Ready. Raft requires a member to apply every committed conf
+   * change before it acknowledges entries (etcd: raftNode.start waits for them). Entries that are both new
+   * and committed wait for the sync, because the backend must never persist an entry that the WAL may lose
+   * (etcd: shouldWaitWALSync, issue 14370).
    */
   private apply(ready: Ready, which: 'on disk' | 'just synced'): void {
     const { host, bugs } = this.parts;
@@ -137,12 +143,12 @@ export class RaftLoop {
     if (chosen.length > 0) host.applier.apply(chosen);
   }
 
-  /** The planted bug: who answers does so first, and its state machine gets the change with the next entries. */
+  /** Injected bug: a follower acknowledges first, and applies the conf change only with the next entries. */
   private applyLate({ committedEntries, messagesAfterAppend }: Ready): void {
     const { host, node } = this.parts;
-    const answers = node.role !== 'leader' && messagesAfterAppend.length > 0;
+    const acknowledges = node.role !== 'leader' && messagesAfterAppend.length > 0;
     const change = committedEntries.findIndex(({ type }) => type !== EntryType.normal);
-    const end = answers && change >= 0 ? change : committedEntries.length;
+    const end = acknowledges && change >= 0 ? change : committedEntries.length;
     host.applier.apply([...this.late.splice(0), ...committedEntries.slice(0, end)]);
     this.late.push(...committedEntries.slice(end));
   }
@@ -151,22 +157,22 @@ export class RaftLoop {
     const { wal, tokens, bugs, failpoint } = this.parts;
     const { entries, hardState, snapshot } = ready;
     this.stage = 'log';
-    // The record first: a commit index at the snapshot means nothing in a log that does not start there.
+    // Write the snapshot record first. Without it, the new commit index would point past the end of the WAL.
     const recordsLate = bugs.has('hardstate-before-snapshot-record');
     if (snapshot !== null && !recordsLate) this.saveRecord(snapshot);
     failpoint('raftBeforeSave');
     if (entries.length > 0 || hardState !== null) wal.save(hardState, entries);
     if (snapshot !== null && recordsLate) this.saveRecord(snapshot);
     if (snapshot === null) this.store(ready);
-    // If only the commit index moved: losing that is harmless, it is learnt again (etcd: raft.MustSync).
+    // No sync is needed if only the commit index changed, because it can be relearned (etcd: raft.MustSync).
     const mustSync = ready.mustSync || snapshot !== null;
     if (mustSync) {
       this.token = tokens.next(Owner.raftLoop);
       failpoint('walBeforeSync');
       wal.sync(this.token);
     }
-    const answersEarly = bugs.has('respond-before-fsync') && snapshot === null;
-    if (!mustSync || answersEarly) this.finish(ready);
+    const respondsEarly = bugs.has('respond-before-fsync') && snapshot === null;
+    if (!mustSync || respondsEarly) this.finish(ready);
   }
 
   private saveRecord({ metadata }: Snapshot): void {
@@ -174,7 +180,7 @@ export class RaftLoop {
     this.parts.wal.saveSnapshot(metadata);
   }
 
-  /** The log as raft reads it follows the log on disk. */
+  /** Updates Raft's in-memory storage to match the WAL. */
   private store({ entries, hardState }: Ready): void {
     const { storage, observer } = this.parts;
     if (hardState !== null) storage.setHardState(hardState);
@@ -189,13 +195,13 @@ export class RaftLoop {
     return typeof term === 'number' ? term : 0;
   }
 
-  /** A sync of the loop's is done. */
+  /** Handles the completion of a sync that the loop started. */
   onSynced(token: Token): void {
     if (token === this.recoveryToken) {
       this.recoveryToken = noToken;
     } else if (token === this.token) {
       this.token = noToken;
-      const ready = assertDefined(this.inWork, 'the Ready that was synced');
+      const ready = assertDefined(this.current, 'the Ready that was synced');
       if (this.stage === 'snapshotFile') {
         this.parts.failpoint('raftAfterSaveSnap');
         this.saveLog(ready);
@@ -213,13 +219,13 @@ export class RaftLoop {
     failpoint('raftAfterSave');
     if (ready.snapshot !== null) this.install(ready, ready.snapshot);
     else this.apply(ready, 'just synced');
-    if (!this.leadsInWork) {
+    if (!this.wasLeader) {
       failpoint('raftBeforeFollowerSend');
       this.send(ready.messages);
     }
     this.send(ready.messagesAfterAppend);
     failpoint('raftBeforeAdvance');
-    this.inWork = null;
+    this.current = null;
     node.advance();
     host.onStored();
   }
@@ -241,7 +247,8 @@ export class RaftLoop {
 
   private send(messages: readonly Message[]): void {
     const { host } = this.parts;
-    // The last says all that the earlier ones say (etcd: processMessages). Plain loops: this is done for every message of a run.
+    // The last MsgAppResp supersedes the earlier ones (etcd: processMessages). Plain loops, because this is a
+    // hot path.
     let lastResponse = messages.length - 1;
     while (lastResponse >= 0 && messages[lastResponse]?.type !== MessageType.appResp) lastResponse--;
     for (let i = 0; i < messages.length; i++) {

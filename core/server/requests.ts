@@ -1,10 +1,10 @@
 /**
- * The way of a client's request through a member: admitted or refused, sent its way, answered.
+ * Admits client requests, routes them and sends the responses.
  *
- *     write                         -> proposed, answered when its entry is applied
+ *     write                         -> proposed; responds when its entry is applied
  *     linearizable read, login      -> waits for a read index, then served from this member's state
- *     serializable read, status     -> served at once
- *     lease renewals, promotions    -> only the leader can answer: another member asks it
+ *     serializable read, status     -> served immediately
+ *     lease renewals, promotions    -> served by the leader; other members forward them
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { isRaftRequest } from '../api/raft_request.ts';
@@ -22,46 +22,46 @@ import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { nsPerMs, v2TreeBytesMax } from '../limits.ts';
 import { bytesAddedBy, type V2Request } from '../store/v2/request.ts';
 import { etcdVersion } from '../version.ts';
-import { denial, growsItself, growthBytes, isPathTooLong, isReadOnly, refusal } from './apply.ts';
+import { checkPermission, isBlockedByNoSpace, growthBytes, isPathTooLong, isReadOnly, checkLocalRequest } from './apply.ts';
 import { isCheckedWhenCommitted, withHashedPassword } from './apply_auth.ts';
 import { applyRequest } from './apply_kv.ts';
 import { LeaseRequests } from './leases.ts';
 import {
-  type Corruption,
+  type CorruptionChecker,
   hashBackend,
   hashKv,
   MaintenanceRequests,
   status,
-  type Versions,
+  type VersionMonitor,
 } from './maintenance.ts';
-import { changeMembers, listMembers, onPromotionAnswer, promotion } from './member_changes.ts';
+import { changeMembers, listMembers, onPromotionResponse, promotion } from './member_changes.ts';
 import {
   type Invocation,
-  isAmongOthers,
+  isMixedCluster,
   isLeader,
   otherPrograms,
   propose,
   type RequestContext,
-  timeoutOf,
+  timeoutErrorOf,
   type V2Invocation,
   type V3Waiter,
 } from './pending.ts';
-import type { PeerAnswer, PeerCall, Tokens } from './ports.ts';
+import type { PeerResponse, PeerCall, Tokens } from './ports.ts';
 
-interface Arrival {
+interface IncomingRequest {
   readonly id: RequestId;
   readonly request: ClientRequest;
   readonly token: ByteString | undefined;
   readonly deadlineNs: number;
 }
 
-/** Takes clients' requests: admits them, sends each its way, and answers. */
+/** Entry point for client requests. */
 export class ClientRequests {
   readonly leases: LeaseRequests;
   readonly maintenance: MaintenanceRequests;
   private readonly context: RequestContext;
-  /** Requests whose token this member can't know yet. */
-  private awaitingToken: Arrival[] = [];
+  /** Requests whose auth token was issued at an index that this member has not applied yet. */
+  private awaitingToken: IncomingRequest[] = [];
 
   constructor(context: RequestContext, tokens: Tokens) {
     this.context = context;
@@ -83,10 +83,10 @@ export class ClientRequests {
     this.admit({ id, request, token, deadlineNs });
   }
 
-  /** Why a request can't even be tried, or null. */
+  /** Returns the error if the request must be rejected up front, otherwise null. */
   private refuse(request: ClientRequest): ErrorResponse | null {
     const { state, config } = this.context;
-    // Until the members have agreed on a version, nobody knows which requests all of them understand.
+    // Until the cluster version is decided, it is unknown which requests all members support.
     if (state.membership.version === null) return errors.notCapable;
     if (state.membership.get(config.id)?.isLearner === true && !isForLearners(request)) {
       return errors.notSupportedForLearner;
@@ -94,7 +94,7 @@ export class ClientRequests {
     return validateRequest(request);
   }
 
-  /** A write of the v2 API, or a read that is to go through the log. It is not subject to v3's auth. */
+  /** Proposes a v2 write or quorum read. v3 auth does not apply to it. */
   onV2Request(id: RequestId, request: V2Request): void {
     const { proposer, ports, state } = this.context;
     const startedNs = ports.clock.nowNs();
@@ -109,7 +109,7 @@ export class ClientRequests {
     if (!fits) this.context.respond(invocation, errors.requestTooLarge);
   }
 
-  private admit(arrival: Arrival): void {
+  private admit(arrival: IncomingRequest): void {
     const { state, ports, applier } = this.context;
     const { id, request, token, deadlineNs } = arrival;
     const nowNs = ports.clock.nowNs();
@@ -131,17 +131,18 @@ export class ClientRequests {
   }
 
   /**
-   * Not all that a user needs a right for is looked at again when it is committed (`checkCommitted`): who may not have it done is refused
-   * here. But another member may have applied already what allows it, so that is made sure of first, as for a linearizable read.
+   * Checks permissions here for requests that `checkCommitted` does not fully check at apply time. A denial
+   * may be stale, because this member may not have applied a recent grant yet. So a denied request waits for
+   * a read index and is checked again.
    */
   private route(invocation: Invocation): void {
     const { state, reads, ports } = this.context;
     const { auth, request } = invocation;
-    const isAskedLater =
+    const isCheckedLater =
       !state.auth.enabled ||
-      !concernsAll(request) ||
-      isCheckedWhenCommitted(request, isAmongOthers(this.context));
-    if (isAskedLater || denial(state, auth, request) === null) this.send(invocation);
+      !needsCluster(request) ||
+      isCheckedWhenCommitted(request, isMixedCluster(this.context));
+    if (isCheckedLater || checkPermission(state, auth, request) === null) this.send(invocation);
     else reads.add(invocation, ports.clock.nowNs());
   }
 
@@ -163,7 +164,7 @@ export class ClientRequests {
         return;
       case 'lease_keep_alive':
       case 'lease_time_to_live':
-        this.leases.time(invocation);
+        this.leases.handleTtlRequest(invocation);
         return;
       case 'member_add':
       case 'member_remove':
@@ -173,22 +174,22 @@ export class ClientRequests {
         return;
       default:
         if (isRaftRequest(request)) this.proposeWrite(invocation);
-        else this.local(invocation);
+        else this.serveLocally(invocation);
     }
   }
 
-  /** What a member answers by itself. */
-  private local(invocation: Invocation): void {
+  /** Handles requests that this member serves without the log or the leader. */
+  private serveLocally(invocation: Invocation): void {
     const { context } = this;
     const { request } = invocation;
-    const denied = denial(context.state, invocation.auth, request);
+    const denied = checkPermission(context.state, invocation.auth, request);
     if (denied !== null) context.respond(invocation, denied);
     else if (request.kind === 'defragment') this.maintenance.defragment(invocation);
     else if (request.kind === 'move_leader') this.maintenance.moveLeader(invocation);
-    else context.respond(invocation, this.answer(request));
+    else context.respond(invocation, this.localResponse(request));
   }
 
-  private answer(request: ClientRequest): ClientResponse {
+  private localResponse(request: ClientRequest): ClientResponse {
     const { context } = this;
     const { store, lessor } = context.state;
     switch (request.kind) {
@@ -220,32 +221,36 @@ export class ClientRequests {
   }
 
   /**
-   * What an etcd 3.4 is to take for the password: it does not look for the hash, and without anything it would let in whoever gives an empty one.
-   * If nobody is known to be one, but somebody might, that is a password which nobody has.
+   * Returns the plaintext password to include for etcd 3.4 members. They ignore the hash, and would accept an
+   * empty password if the field were missing. If no peer is known to be etcd but one is still unidentified,
+   * returns a random password.
    */
   private passwordFor34(password: ByteString): ByteString {
     const programs = otherPrograms(this.context);
     if (programs.includes('etcd')) return password;
     if (!programs.includes('unknown')) return emptyByteString;
     const { log, random } = this.context.ports;
-    const what = 'a password was set while a member was not reached';
-    log.line('info', `auth: ${what}: if that one is an etcd 3.4, it must be set again to be valid there`);
+    const what = 'a password was set while a member was unreachable';
+    log.line('info', `auth: ${what}: if that member runs etcd 3.4, set the password again to make it valid there`);
     return Array.from({ length: 4 }, () => random.below(2 ** 32).toString(16)).join('-') as ByteString;
   }
 
-  /** A write that would not fit is refused here, and an alarm raised for all members (etcd: quotaKVServer). */
+  /**
+   * Rejects a write that would exceed the quota and raises the NOSPACE alarm (etcd: quotaKVServer). Returns
+   * whether it rejected the request.
+   */
   private refusedForSpace(invocation: Invocation): boolean {
     const { config, state } = this.context;
     const growth = growthBytes(invocation.request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < config.quotaBytes;
-    const isRefusedLater = growth === 0 || !state.alarms.has('NOSPACE') || growsItself(invocation.request);
+    const isRefusedLater = growth === 0 || !state.alarms.has('NOSPACE') || isBlockedByNoSpace(invocation.request);
     if (fits && isRefusedLater) return false;
     if (!fits) this.raiseNoSpace();
     this.context.respond(invocation, errors.noSpace);
     return true;
   }
 
-  /** Raises the alarm of this member through the log. */
+  /** Proposes a NOSPACE alarm for this member. */
   raiseNoSpace(): void {
     const { config, state, proposer, ports } = this.context;
     const memberID = state.ids.foreign(config.id);
@@ -253,31 +258,31 @@ export class ClientRequests {
     proposer.propose({ kind: 'alarm', alarm }, null, null, ports.clock.nowNs());
   }
 
-  // --- what comes later
+  // --- resuming pending requests
 
-  /** A read whose time has come: this member has applied what the leader had committed. */
+  /** Serves a request whose read index has been applied, or that needs none. */
   serve(invocation: Invocation): void {
     const { context } = this;
     const { request } = invocation;
     if (request.kind === 'authenticate') checkPassword(context, invocation);
-    else if (concernsAll(request)) {
+    else if (needsCluster(request)) {
       const denied = this.denialOf(invocation);
       if (denied !== null) context.respond(invocation, denied);
-      else if (isLeaseTime(request) && isLeader(context)) this.leases.answer(invocation);
+      else if (isLeaseTtlRequest(request) && isLeader(context)) this.leases.serveOnLeader(invocation);
       else this.send(invocation);
     } else if (isRequestOp(request)) {
       const { store, lessor } = context.state;
-      const refused = refusal(context.state, invocation.auth, request);
+      const refused = checkLocalRequest(context.state, invocation.auth, request);
       context.respond(invocation, refused ?? applyRequest(store, request, lessor));
     }
   }
 
-  /** Another member that asks for its own client has looked at that. */
+  /** Checks permissions, except for forwarded requests, which the forwarding member has checked. */
   private denialOf({ forPeer, auth, request }: Invocation): ErrorResponse | null {
-    return forPeer === true ? null : denial(this.context.state, auth, request);
+    return forPeer === true ? null : checkPermission(this.context.state, auth, request);
   }
 
-  /** The entry that somebody waited for is applied. */
+  /** Resumes the request whose entry was just applied. */
   onApplied(waiter: V3Waiter, response: ClientResponse): void {
     const { context } = this;
     const { invocation } = waiter;
@@ -285,11 +290,14 @@ export class ClientRequests {
     else if (waiter.kind === 'renewal') {
       const renewed = context.state.lessor.finishRenewal(waiter.pending, context.ports.clock.nowNs());
       if (renewed.kind === 'renewed') this.leases.finishRenewal(invocation, renewed.ttl);
-      else this.leases.time(invocation);
+      else this.leases.handleTtlRequest(invocation);
     } else context.respond(invocation, response);
   }
 
-  /** Serves the reads that waited for what is applied now, and lets in whom it made known. Returns whether there was anybody. */
+  /**
+   * Serves the reads whose index is now applied, and retries requests that wait for their auth token. Returns
+   * whether there were any.
+   */
   onProgress(): boolean {
     const { reads, applier, ports } = this.context;
     const isReady = reads.isReady(applier.appliedIndex);
@@ -304,8 +312,8 @@ export class ClientRequests {
   onLeaderChanged(): void {
     const { context } = this;
     for (const invocation of context.reads.onLeaderChanged(context.ports.clock.nowNs())) {
-      // Who leads now knows the lease's time. But one may wait here because it is not allowed: `route`.
-      if (isLeaseTime(invocation.request) && this.denialOf(invocation) === null)
+      // Retry lease requests on the new leader, unless `route` queued them because permission was denied.
+      if (isLeaseTtlRequest(invocation.request) && this.denialOf(invocation) === null)
         this.leases.retry(invocation);
       else context.respond(invocation, errors.leaderChanged);
     }
@@ -314,20 +322,20 @@ export class ClientRequests {
   tick(nowNs: number): void {
     const { context } = this;
     for (const { invocation } of context.proposer.takeExpired(nowNs))
-      context.respond(invocation, timeoutOf(context, invocation));
-    // Reads time out without a cause, as in etcd.
+      context.respond(invocation, timeoutErrorOf(context, invocation));
+    // As in etcd, reads get the generic timeout error.
     for (const invocation of context.reads.tick(nowNs)) context.respond(invocation, errors.timeout);
     for (const invocation of context.peers.takeExpired(nowNs))
-      context.respond(invocation, timeoutOf(context, invocation));
+      context.respond(invocation, timeoutErrorOf(context, invocation));
     this.leases.tick(nowNs);
     this.maintenance.checkTransfers(nowNs);
     while ((this.awaitingToken[0]?.deadlineNs ?? Infinity) <= nowNs) {
-      const { id } = this.awaitingToken.shift() as Arrival;
+      const { id } = this.awaitingToken.shift() as IncomingRequest;
       context.respond({ id }, errors.timeout);
     }
   }
 
-  /** Answers everybody who waits: the member stops. */
+  /** Fails all pending requests because the member is stopping. */
   stop(): void {
     const { context } = this;
     const invocations = [
@@ -342,7 +350,7 @@ export class ClientRequests {
     this.awaitingToken = [];
   }
 
-  /** Proposes what waits for a leader. What raft dropped is in no log: the client may try again. */
+  /** Passes queued proposals to Raft. A dropped proposal is in no log, so the client can safely retry. */
   flush(): void {
     const { proposer, node, ports } = this.context;
     if (!proposer.isReady(node)) return;
@@ -352,22 +360,25 @@ export class ClientRequests {
   }
 }
 
-/** Whether it goes through the log, so that every member does it. */
+/** Whether the request goes through the log. */
 function isProposed(request: ClientRequest): boolean {
   return isRaftRequest(request) && !(isRequestOp(request) && isReadOnly(request));
 }
 
-/** More than this member's own state decides about it: the log, or the leader's clock. */
-function concernsAll(request: ClientRequest): boolean {
+/** Whether the request needs the log or the leader, and not only this member's state. */
+function needsCluster(request: ClientRequest): boolean {
   const isOfMembers = request.kind.startsWith('member_') && request.kind !== 'member_list';
-  return isOfMembers || isLeaseTime(request) || isProposed(request);
+  return isOfMembers || isLeaseTtlRequest(request) || isProposed(request);
 }
 
-function isLeaseTime({ kind }: ClientRequest): boolean {
+function isLeaseTtlRequest({ kind }: ClientRequest): boolean {
   return kind === 'lease_keep_alive' || kind === 'lease_time_to_live';
 }
 
-/** Without a vote a member may lag without knowing: it only tells what may be old. */
+/**
+ * Whether a learner may serve the request. A learner may lag, so it serves only status and serializable
+ * reads.
+ */
 function isForLearners(request: ClientRequest): boolean {
   return request.kind === 'status' || (request.kind === 'range' && request.range.serializable === true);
 }
@@ -379,8 +390,8 @@ function isSerializable(request: ClientRequest): boolean {
 }
 
 /**
- * Signing in, after a linearizable read has made sure that this member knows the newest passwords: the password is compared
- * outside the log, because hashing is slow, and the log gets a random token to record.
+ * First step of Authenticate. It runs after a read index, so this member has the latest passwords. The
+ * password is checked outside the log because hashing is slow. Only a random token is proposed.
  */
 function checkPassword(context: RequestContext, invocation: Invocation): void {
   const { auth } = context.state;
@@ -400,7 +411,10 @@ function checkPassword(context: RequestContext, invocation: Invocation): void {
   );
 }
 
-/** The token was recorded. If users or roles changed meanwhile, the password may have: once more (etcd: Authenticate). */
+/**
+ * Last step of Authenticate, after the token was applied. If the auth revision changed meanwhile, the
+ * password may have changed too, so start over (etcd: Authenticate).
+ */
 function finishAuthenticate(
   context: RequestContext,
   invocation: Invocation,
@@ -413,13 +427,13 @@ function finishAuthenticate(
 
 export interface PeerRequestsHost extends RequestContext {
   readonly requests: ClientRequests;
-  readonly versions: Versions;
-  readonly corruption: Corruption;
-  /** Another member said that this one was removed. */
+  readonly versions: VersionMonitor;
+  readonly corruption: CorruptionChecker;
+  /** Called when a peer reports that this member was removed. */
   onRemoved(): void;
 }
 
-/** Answers what other members ask, and takes their answers to where they were awaited. */
+/** Handles calls from other members, and dispatches the responses to this member's calls. */
 export class PeerRequests {
   private readonly context: PeerRequestsHost;
 
@@ -429,24 +443,24 @@ export class PeerRequests {
 
   onCall(id: RequestId, from: NodeId, call: PeerCall): void {
     const { state, ports } = this.context;
-    const answer = (given: PeerAnswer): void => ports.network.answerPeer(id, given);
-    if (state.membership.isRemoved(from)) answer({ kind: 'removed' });
+    const reply = (given: PeerResponse): void => ports.network.respondToPeer(id, given);
+    if (state.membership.isRemoved(from)) reply({ kind: 'removed' });
     else if (call.kind === 'version') {
-      answer({ kind: 'version', server: etcdVersion, cluster: state.membership.version ?? '' });
-    } else if (call.kind === 'hash_kv') answer(this.context.corruption.answer(call.revision));
+      reply({ kind: 'version', server: etcdVersion, cluster: state.membership.version ?? '' });
+    } else if (call.kind === 'hash_kv') reply(this.context.corruption.handleHashRequest(call.revision));
     else if (call.kind === 'member_promote')
       this.promote(this.invocationFor(id, promoteRequest(call.ID)), state.ids.find(call.ID) ?? noNode);
-    else this.context.requests.leases.time(this.invocationFor(id, leaseRequest(call)));
+    else this.context.requests.leases.handleTtlRequest(this.invocationFor(id, leaseRequest(call)));
   }
 
-  /** What another member's client asked, to be answered to that member. */
+  /** Wraps a forwarded request so that its response goes to the forwarding member. */
   private invocationFor(id: RequestId, request: ClientRequest): Invocation {
     const startedNs = this.context.ports.clock.nowNs();
     const deadlineNs = startedNs + this.context.config.requestTimeoutMs * nsPerMs;
     return { id, request, auth: null, startedNs, deadlineNs, forPeer: true };
   }
 
-  /** The answer comes when the change is applied here. */
+  /** Proposes the promotion. Responds when this member applies it. */
   private promote(invocation: Invocation, member: NodeId): void {
     const { context } = this;
     const change = isLeader(context) ? promotion(context, member) : errors.notLeader;
@@ -454,21 +468,21 @@ export class PeerRequests {
     else context.proposer.proposeConfChange(change, { kind: 'client', invocation }, invocation.startedNs);
   }
 
-  onAnswer(token: number, answer: PeerAnswer | null): void {
+  onResponse(token: number, reply: PeerResponse | null): void {
     const { context } = this;
     const purpose = context.peers.take(token);
-    if (answer?.kind === 'removed') this.context.onRemoved();
-    if (answer?.kind === 'unreachable') context.node.reportUnreachable(answer.member);
+    if (reply?.kind === 'removed') this.context.onRemoved();
+    if (reply?.kind === 'unreachable') context.node.reportUnreachable(reply.member);
     if (purpose === undefined) return;
-    if (purpose.kind === 'version') this.context.versions.onAnswer(purpose.member, answer);
-    else if (purpose.kind === 'hash') this.context.corruption.onAnswer(purpose.member, answer);
-    else if (purpose.kind === 'invocation') this.passBack(purpose.invocation, answer);
-    else if (answer !== null) context.links.heard(purpose.member, context.ports.clock.nowNs());
+    if (purpose.kind === 'version') this.context.versions.onResponse(purpose.member, reply);
+    else if (purpose.kind === 'hash') this.context.corruption.onResponse(purpose.member, reply);
+    else if (purpose.kind === 'invocation') this.relayResponse(purpose.invocation, reply);
+    else if (reply !== null) context.links.recordContact(purpose.member, context.ports.clock.nowNs());
   }
 
-  private passBack(invocation: Invocation, answer: PeerAnswer | null): void {
-    if (invocation.request.kind === 'member_promote') onPromotionAnswer(this.context, invocation, answer);
-    else this.context.requests.leases.onPeerAnswer(invocation, answer);
+  private relayResponse(invocation: Invocation, reply: PeerResponse | null): void {
+    if (invocation.request.kind === 'member_promote') onPromotionResponse(this.context, invocation, reply);
+    else this.context.requests.leases.onPeerResponse(invocation, reply);
   }
 }
 
@@ -483,11 +497,14 @@ function leaseRequest(
   return { kind: call.kind, lease_time_to_live: { ID: call.ID, keys: call.keys } };
 }
 
-/** What the member that asked for its client gets. It tries again elsewhere when it is refused. */
-export function peerAnswerOf(
+/**
+ * Converts a client response for the member that forwarded the request. On `refused`, that member retries a
+ * lease request.
+ */
+export function toPeerResponse(
   response: ClientResponse,
   request: ClientRequest['kind'] | undefined,
-): PeerAnswer {
+): PeerResponse {
   switch (response.kind) {
     case 'lease_keep_alive':
       return { kind: 'lease_keep_alive', ttl: response.lease_keep_alive.TTL };

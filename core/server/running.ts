@@ -1,9 +1,9 @@
 /**
- * A member that has read its disk. All its parts are fields of one object, which each of them gets: raft and the loop that drives it, the
- * log, the state and its snapshots, the requests that wait, and what the member does unasked.
+ * A member after boot. This object owns all components and is passed to each of them: Raft and its Ready
+ * loop, the WAL, the state and its snapshots, pending requests, and background maintenance.
  *
- * An input ends in `advance`: what waited for a leader is proposed, raft's loop does all that needs no waiting, and what was applied lets
- * reads and watches go, until there is nothing more to do.
+ * Every input ends with `advance`. It proposes queued requests, runs the Ready loop and serves the reads and
+ * watches that became ready, until no work is left.
  */
 import { errors } from '../api/errors.ts';
 import { type ClientResponse, withMember } from '../api/rpcs.ts';
@@ -16,20 +16,20 @@ import { makeSnap, type Message, type SnapMessage } from '../raft/message.ts';
 import type { RawNode } from '../raft/node.ts';
 import type { SoftState } from '../raft/ready.ts';
 import type { Backend } from '../storage/backend/backend.ts';
-import type { DbReceipt, SnapDbs } from '../storage/snap/snap_db.ts';
+import type { DbTransfer, SnapDbs } from '../storage/snap/snap_db.ts';
 import type { Publisher, Snapshotter } from '../storage/snap/snapshotter.ts';
 import type { Wal } from '../storage/wal/wal.ts';
 import { leadershipIsFresh } from '../store/lease/lessor.ts';
 import { Applier, type ApplierHost } from './apply.ts';
-import { type Booted, loadPosition, replaceBackend } from './boot.ts';
+import { type BootResult, loadPosition, replaceBackend } from './boot.ts';
 import type { MemberConfig } from './config.ts';
 import { LeaseClock } from './leases.ts';
-import { Compactor, Corruption, V2Clock, Versions } from './maintenance.ts';
+import { Compactor, CorruptionChecker, V2Clock, VersionMonitor } from './maintenance.ts';
 import { membersChanged, membershipErrorResponse } from './member_changes.ts';
 import type { Gauges, MemberObserver } from './observer.ts';
 import {
-  type Answerable,
-  isAmongOthers,
+  type ResponseTarget,
+  isMixedCluster,
   isLeader,
   PeerCalls,
   PeerLinks,
@@ -41,7 +41,7 @@ import {
 } from './pending.ts';
 import { type EtcdPorts, Owner, ownerOf, Timer, type Tokens } from './ports.ts';
 import { RaftLoop, type RaftLoopHost } from './raft_loop.ts';
-import { ClientRequests, peerAnswerOf, PeerRequests, type PeerRequestsHost } from './requests.ts';
+import { ClientRequests, toPeerResponse, PeerRequests, type PeerRequestsHost } from './requests.ts';
 import { SnapshotInbox, SnapshotMaker, SnapshotOutbox, type SnapshotReport } from './snapshots.ts';
 import type { MembershipError, MemberState } from './state.ts';
 import { Watches } from './watches.ts';
@@ -50,12 +50,12 @@ interface RunningParts {
   readonly config: MemberConfig;
   readonly ports: EtcdPorts;
   readonly tokens: Tokens;
-  readonly booted: Booted;
+  readonly booted: BootResult;
   readonly state: MemberState;
   readonly observer: MemberObserver | null;
 }
 
-export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerRequestsHost {
+export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost, PeerRequestsHost {
   readonly config: MemberConfig;
   readonly ports: EtcdPorts;
   readonly observer: MemberObserver | null;
@@ -63,19 +63,19 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   readonly state: MemberState;
   readonly loop: RaftLoop;
   readonly applier: Applier;
-  /** What waits for raft, and for other members. */
+  /** Requests that wait for Raft or for other members. */
   readonly proposer: Proposer;
   readonly reads: ReadQueue;
   readonly peers: PeerCalls;
   readonly links = new PeerLinks(linkSilenceMs * nsPerMs);
-  /** What comes from outside. */
+  /** Handlers for incoming requests. */
   readonly requests: ClientRequests;
   readonly peerRequests: PeerRequests;
   readonly watches: Watches;
-  /** What is done unasked. */
+  /** Background maintenance. */
   readonly leaseClock: LeaseClock;
-  readonly versions: Versions;
-  readonly corruption: Corruption;
+  readonly versions: VersionMonitor;
+  readonly corruption: CorruptionChecker;
   private readonly compactor: Compactor;
   private readonly v2Clock: V2Clock;
 
@@ -87,20 +87,24 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   private readonly maker: SnapshotMaker;
   private readonly inbox: SnapshotInbox;
   private readonly outbox: SnapshotOutbox;
-  /** Steps of the backend before may still complete; it is closed and does nothing about them. */
+  /**
+   * The previous backend, kept to absorb completions of its in-flight syncs. It is closed and ignores them.
+   */
   private replacedBackend: Backend | null = null;
   private ending: CleanStop | null = null;
 
-  /** When the present leader was elected, as far as this member knows. */
+  /** When this member learned of the current leader. */
   leaderSinceNs = -Infinity;
-  /** This member was removed from the cluster: since when, or -1. */
+  /** When this member learned that it was removed from the cluster, or -1. */
   removedAtNs = -1;
-  /** The v2 store may hold keys that expire: it is looked at only after something changed there. */
+  /** Whether the v2 store may hold keys with a TTL. Avoids checking the store unless it changed. */
   v2MayExpire = true;
   private leader: NodeId = noNode;
   private lastTickNs: number;
-  /** When this member last found that it had stood still: what it believed before may be over. */
-  private doubtedNs = -Infinity;
+  /**
+   * When this member last detected that it had been paused. Leadership confirmed before then may be stale.
+   */
+  private pauseDetectedNs = -Infinity;
   private purgedAtNs: number;
   private commitTimerArmed = false;
 
@@ -121,7 +125,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.proposer = new Proposer(
       config.id,
       () => state.membership.list(),
-      () => isAmongOthers(this),
+      () => isMixedCluster(this),
     );
     this.reads = new ReadQueue(node);
     this.peers = new PeerCalls(ports.network);
@@ -129,9 +133,9 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.requests = new ClientRequests(this, tokens);
     this.watches = new Watches(this);
     this.leaseClock = new LeaseClock(this);
-    this.versions = new Versions(this);
+    this.versions = new VersionMonitor(this);
     this.compactor = new Compactor(this);
-    this.corruption = new Corruption(this);
+    this.corruption = new CorruptionChecker(this);
     this.v2Clock = new V2Clock(this);
     this.peerRequests = new PeerRequests(this);
     this.inbox = new SnapshotInbox(snapDbs, tokens, config.bugs);
@@ -152,14 +156,14 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     });
   }
 
-  /** Call once before all else. */
+  /** Call once, before any other method. */
   start(recovered: boolean): void {
     this.loop.start(recovered);
     this.compactor.startAuto();
     this.corruption.start();
   }
 
-  /** Call after every input: lets out what it brought about, until there is nothing more that needs no waiting. */
+  /** Does all the work that is possible without waiting. Call it after every input. */
   advance(): void {
     for (let first = true; ; first = false) {
       this.requests.flush();
@@ -168,7 +172,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
       if (this.watches.clients.size > 0) this.watches.flush();
       if (this.state.store.compacting) this.compactor.arm();
       if (this.v2MayExpire && isLeader(this)) this.armV2Clock();
-      // Nothing else can have given raft more to do.
+      // Only served requests and queued proposals can give Raft more work.
       if (!served && !this.proposer.isReady(this.node)) break;
     }
     this.armCommit();
@@ -179,15 +183,15 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     if (this.v2MayExpire) this.v2Clock.arm();
   }
 
-  // --- answers
+  // --- responses
 
-  respond({ id, forPeer, forV2, request }: Answerable, response: ClientResponse): void {
+  respond({ id, forPeer, forV2, request }: ResponseTarget, response: ClientResponse): void {
     const { network } = this.ports;
     if (forV2 === true) {
       const reason = response.kind === 'error' ? response : errors.stopped;
       network.respondV2?.(id, { kind: 'refused', reason });
     } else if (forPeer !== true) network.respond(id, this.complete(response));
-    else network.answerPeer(id, peerAnswerOf(response, request?.kind));
+    else network.respondToPeer(id, toPeerResponse(response, request?.kind));
   }
 
   private complete(response: ClientResponse): ClientResponse {
@@ -198,7 +202,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
 
   // --- the disk
 
-  /** A sync is done, and did not fail. */
+  /** Dispatches the completion of a successful sync. */
   onDisk(token: Token): void {
     const owner = ownerOf(token);
     if (owner === Owner.wal) this.wal.onDisk(token);
@@ -206,23 +210,23 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     else if (owner === Owner.backend)
       void (this.state.backend.onDisk(token) || this.replacedBackend?.onDisk(token));
     else if (owner === Owner.snapshot)
-      this.maker.onSynced(token, this.outbox.isQuiet(this.ports.clock.nowNs()));
+      this.maker.onSynced(token, this.outbox.allowsCompaction(this.ports.clock.nowNs()));
     else if (this.ending === null) {
       if (owner === Owner.raftLoop) this.loop.onSynced(token);
       else if (owner === Owner.receipt) this.onSnapshotSynced(token);
-      else if (owner === Owner.answer) this.requests.maintenance.onSynced(token);
+      else if (owner === Owner.maintenance) this.requests.maintenance.onSynced(token);
     }
     this.ending?.onSynced(token);
   }
 
-  /** What the backend holds is committed some time after the first change. */
+  /** Schedules a backend commit one batch interval after the first uncommitted change. */
   private armCommit(): void {
     if (this.commitTimerArmed || this.state.backend.pendingOperations === 0) return;
     this.commitTimerArmed = true;
     this.ports.clock.armTimer(Timer.commit, this.config.batchIntervalMs * nsPerMs);
   }
 
-  /** Removes files that nobody needs any more, now and then. */
+  /** Periodically deletes obsolete WAL and snapshot files. */
   private purge(nowNs: number): void {
     const { purgeIntervalMs, walFilesKept, snapshotFilesKept } = this.config;
     if (nowNs - this.purgedAtNs < purgeIntervalMs * nsPerMs) return;
@@ -233,23 +237,23 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   }
 
   /**
-   * Nothing is applied or sent any more, and nobody is to wait any longer: what becomes of the requests is open. What raft and a received
-   * snapshot were about to do, the next start does as after a crash.
+   * Begins a graceful stop. Nothing more is applied or sent, and pending requests fail with an unknown
+   * outcome. The next start recovers any unfinished Ready or snapshot installation, as after a crash.
    */
   stop(): void {
-    this.answerAll();
+    this.failAllPending();
     const { maker, wal, tokens } = this;
     this.ending ??= new CleanStop({ maker, wal, backend: this.state.backend, tokens });
   }
 
-  /** Tells everybody who waits that the member stops. */
-  answerAll(): void {
+  /** Fails all pending requests and closes all watch streams with `errors.stopped`. */
+  failAllPending(): void {
     this.requests.stop();
     for (const invocation of this.compactor.takeAll()) this.respond(invocation, errors.stopped);
     this.watches.closeAll(errors.stopped.message);
   }
 
-  /** All that this member knows is on the disk. */
+  /** True once the graceful stop has made all state durable. */
   get stopped(): boolean {
     return this.ending?.done === true;
   }
@@ -274,7 +278,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     const { config, state, peers } = this;
     this.purge(nowNs);
     this.node.tick();
-    if (!this.ticks(nowNs)) this.doubtedNs = nowNs;
+    if (!this.isTickTimely(nowNs)) this.pauseDetectedNs = nowNs;
     this.lastTickNs = nowNs;
     this.requests.tick(nowNs);
     if (this.watches.clients.size > 0) state.watches.tickProgress(nowNs);
@@ -283,19 +287,22 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
       peers.call(id, { kind: 'version' }, { kind: 'probe', member: id });
   }
 
-  private ticks(nowNs: number): boolean {
+  private isTickTimely(nowNs: number): boolean {
     return leadershipIsFresh(this.lastTickNs, nowNs, this.config.heartbeatIntervalMs * nsPerMs);
   }
 
-  /** This member leads, and a quorum has confirmed it since it last stood still: one tick after a standstill proves nothing. */
-  leadsSurely(): boolean {
-    return isLeader(this) && this.ticks(this.ports.clock.nowNs()) && this.reads.confirmedNs >= this.doubtedNs;
+  /**
+   * Whether this member is the leader and a quorum has confirmed that since its last process pause. A timely
+   * tick after a pause is not enough.
+   */
+  isConfirmedLeader(): boolean {
+    return isLeader(this) && this.isTickTimely(this.ports.clock.nowNs()) && this.reads.confirmedNs >= this.pauseDetectedNs;
   }
 
-  /** Fills in how full the queues are and how far the state is. */
+  /** Writes queue depths and applied positions to `into`. */
   measure(into: Gauges): void {
     const { node, state, applier, proposer, reads } = this;
-    into.inflightMessages = node.raft.inflightsMost;
+    into.inflightMessages = node.raft.inflightsPeak;
     into.appliedIndex = applier.appliedIndex;
     into.unappliedEntries = node.commitIndex - into.appliedIndex;
     into.overdueNs = this.lastTickNs - Math.min(proposer.oldestDeadlineNs, reads.oldestDeadlineNs);
@@ -303,23 +310,23 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     into.compactRevision = state.store.compactRevision;
     into.finishedCompactRevision = state.store.finishedCompactRevision;
     into.configuration = node.raft.config;
-    into.watchAnswers = 0;
+    into.queuedWatchResponses = 0;
     into.watchControls = 0;
     if (this.watches.clients.size === 0) return;
-    for (const { waitingAnswers, waitingControls } of state.watches.openStreams) {
-      if (waitingAnswers > into.watchAnswers) into.watchAnswers = waitingAnswers;
-      if (waitingControls > into.watchControls) into.watchControls = waitingControls;
+    for (const { queuedResponses, queuedControls } of state.watches.openStreams) {
+      if (queuedResponses > into.queuedWatchResponses) into.queuedWatchResponses = queuedResponses;
+      if (queuedControls > into.watchControls) into.watchControls = queuedControls;
     }
   }
 
-  // --- what raft hands out
+  // --- Ready loop callbacks
 
   onSoftState({ leader, role }: SoftState): void {
     const nowNs = this.ports.clock.nowNs();
     if (role !== 'leader') {
       this.leaseClock.demote();
-      // Who is elected has just heard from a quorum.
-      this.doubtedNs = -Infinity;
+      // Winning the next election will itself be a confirmation by a quorum.
+      this.pauseDetectedNs = -Infinity;
     }
     if (leader === this.leader) return;
     this.leader = leader;
@@ -329,33 +336,36 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.requests.maintenance.checkTransfers(nowNs);
   }
 
-  /** What was applied last is in the stable log now. */
+  /** Starts a snapshot if one is due. All applied entries are in the stable log at this point. */
   onStored(): void {
     const { appliedIndex: index, confState } = this.applier;
     if (!this.maker.isDue(index)) return;
     this.maker.begin({ index, confState, data: () => this.state.snapshotData() }, this.state.backend);
   }
 
-  /** False for a message that is not for this member (another may have had its address, etcd issue 17081), or of one that was removed. */
-  hears({ from, to }: Message): boolean {
+  /**
+   * Records contact with the sender and returns true, unless the sender was removed or the message is for
+   * another member. That member may have used this address before (etcd issue 17081).
+   */
+  acceptMessage({ from, to }: Message): boolean {
     const isForThis = to === this.node.id || this.config.bugs.has('message-to-another-member');
     if (!isForThis || this.state.membership.isRemoved(from)) return false;
-    this.links.heard(from, this.ports.clock.nowNs());
+    this.links.recordContact(from, this.ports.clock.nowNs());
     return true;
   }
 
   send(message: Message): void {
-    // Who was removed needs to hear nothing more (etcd: transport.RemovePeer).
+    // Send nothing to removed members (etcd: transport.RemovePeer).
     if (this.state.membership.isRemoved(message.to)) return;
     this.ports.network.send(message.to, message);
   }
 
-  // --- what was applied
+  // --- applier callbacks
 
   onResult(waiter: V3Waiter, response: ClientResponse): void {
     const { request } = waiter.invocation;
     if (request.kind === 'compact' && request.compact.physical === true && response.kind !== 'error') {
-      this.compactor.answerWhenDone(waiter.invocation, this.state.store.compactRevision, response);
+      this.compactor.respondWhenDone(waiter.invocation, this.state.store.compactRevision, response);
     } else this.requests.onApplied(waiter, response);
   }
 
@@ -369,7 +379,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.respond(waiter.invocation, response);
   }
 
-  onTermOpened(term: number): void {
+  onTermStarted(term: number): void {
     if (this.node.role !== 'leader' || this.node.term !== term) return;
     this.leaseClock.promote();
     this.versions.onLeading();
@@ -379,12 +389,13 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     if (this.removedAtNs < 0) this.removedAtNs = this.ports.clock.nowNs();
   }
 
-  // --- snapshots to and from others
+  // --- sending and receiving snapshots
 
-  /** Sends the state as it is now, which is as new as what raft asked for, or newer. */
+  /** Sends the current applied state, which is at least as new as the snapshot that Raft requested. */
   sendSnapshot({ to, from, term }: SnapMessage): void {
     const { appliedIndex: index, appliedTerm, confState } = this.applier;
-    // After a start the backend may hold more than is known to be committed: then the message would name an older state than it brings.
+    // After a restart the backend may be ahead of the applied index. The snapshot metadata would then not
+    // match the database.
     const isAhead = this.state.consistentIndex.position.index > index;
     if (isAhead || this.outbox.sending >= this.config.snapshotsInFlightMax) {
       this.node.reportSnapshot(to, 'failure');
@@ -401,13 +412,13 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     if (refused !== null) this.refuse(message, refused);
   }
 
-  /** The database of this snapshot is going to come in pieces. */
-  receiveSnapshot(message: SnapMessage): DbReceipt {
+  /** Starts receiving the snapshot's database in chunks. */
+  receiveSnapshot(message: SnapMessage): DbTransfer {
     return this.inbox.begin(message);
   }
 
-  /** All pieces are here. */
-  onSnapshotReceived(message: SnapMessage, receipt: DbReceipt, report: SnapshotReport): void {
+  /** Call after the last chunk. */
+  onSnapshotReceived(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
     this.inbox.finish(message, receipt, (refused) => {
       if (refused !== null) this.refuse(message, refused);
       report(refused);
@@ -421,7 +432,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     const before = this.node.raft.raftLog.unstable.snapshot;
     this.node.step(message);
     report(null);
-    // One that raft has no use for is not going to be opened.
+    // Raft ignored this snapshot, so its database will never be opened.
     if (this.node.raft.raftLog.unstable.snapshot === before)
       this.snapDbs.unpin(message.snapshot.metadata.index);
   }
@@ -452,7 +463,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.applier.restart();
     this.v2MayExpire = true;
     this.requests.maintenance.onReplaced();
-    this.compactor.answer();
+    this.compactor.respondToFinished();
     this.maker.onReceived(index);
     this.snapDbs.release(index);
     this.observer?.onMembers?.(this.state.membership.list(), index, false);
@@ -472,12 +483,12 @@ interface CleanStopParts {
   readonly tokens: Tokens;
 }
 
-/** What is awaited. */
+/** The step that the stop is waiting for. */
 type Stage = 'snapshot' | 'log' | 'backend' | 'done';
 
 /**
- * The way of a member to its end, once nothing is applied any more: the snapshot that is being made is finished, the log is synced,
- * then the backend is committed with the position of the last applied entry. So the backend never knows of more than the log does.
+ * The disk steps of a graceful stop: finish the snapshot in progress, sync the WAL, then commit the backend
+ * with the last applied index. This order keeps the backend from getting ahead of the WAL.
  */
 export class CleanStop {
   private readonly parts: CleanStopParts;
@@ -489,12 +500,12 @@ export class CleanStop {
     this.onSynced(this.token);
   }
 
-  /** Everything is durable. */
+  /** True once everything is durable. */
   get done(): boolean {
     return this.stage === 'done';
   }
 
-  /** Call after every completed sync that did not fail. */
+  /** Call after every successful sync. */
   onSynced(token: Token): void {
     const { maker, wal, backend } = this.parts;
     if (this.stage === 'snapshot') {
@@ -507,7 +518,7 @@ export class CleanStop {
 
   private enter(stage: Stage): Token {
     this.stage = stage;
-    this.token = this.parts.tokens.next(Owner.nobody);
+    this.token = this.parts.tokens.next(Owner.none);
     return this.token;
   }
 }

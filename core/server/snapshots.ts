@@ -1,8 +1,10 @@
 /**
- * Snapshots: taken so that the log need not be kept, received from the leader, and sent to followers that need what the log has dropped.
+ * Takes snapshots so that the log can be truncated, receives them from the leader, and tracks those sent to
+ * lagging followers.
  *
- * A snapshot is the backend's file and a small `.snap` file that says up to which entry it goes. Taking one has four steps, each durable
- * before the next may reach the disk: the backend, the `.snap` file, its record in the log; then the log before it may go.
+ * A snapshot is the backend file plus a small `.snap` file that records the last included entry. To take one,
+ * the member commits the backend, writes the `.snap` file, writes the WAL record and releases the older log.
+ * Each step is durable before the next begins.
  */
 import type { NodeId } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
@@ -14,14 +16,14 @@ import type { SnapMessage } from '../raft/message.ts';
 import type { Backend } from '../storage/backend/backend.ts';
 import { readDatabase } from '../storage/backend/database.ts';
 import { BackendError } from '../storage/backend/page.ts';
-import type { DbReceipt, SnapDbs } from '../storage/snap/snap_db.ts';
+import type { DbTransfer, SnapDbs } from '../storage/snap/snap_db.ts';
 import type { Snapshotter } from '../storage/snap/snapshotter.ts';
 import type { Wal } from '../storage/wal/wal.ts';
 import type { MemberConfig } from './config.ts';
 import type { MemberObserver } from './observer.ts';
 import { Owner, type Tokens } from './ports.ts';
 
-/** What a snapshot says of the state machine. */
+/** The state machine's contribution to a snapshot. */
 interface AppliedState {
   readonly index: number;
   readonly confState: ConfState;
@@ -39,16 +41,18 @@ interface SnapshotParts {
   readonly observer: MemberObserver | null;
 }
 
-/** What is awaited. */
+/** The sync that the snapshot in progress is waiting for. */
 type Stage = 'nothing' | 'backend' | 'file' | 'record';
 
-/** Takes a snapshot every so many entries. The member goes on meanwhile (etcd: EtcdServer.snapshot). */
+/**
+ * Takes a snapshot every `snapshotCount` entries, without blocking the member (etcd: EtcdServer.snapshot).
+ */
 export class SnapshotMaker {
   private readonly parts: SnapshotParts;
   private stage: Stage = 'nothing';
   private token: Token = -1;
   private making: Snapshot | null = null;
-  /** Index of the newest snapshot that was begun or received. */
+  /** Index of the newest snapshot that was started or received. */
   private lastIndex: number;
 
   constructor(parts: SnapshotParts, lastIndex: number) {
@@ -56,21 +60,21 @@ export class SnapshotMaker {
     this.lastIndex = lastIndex;
   }
 
-  /** One is being made. */
+  /** Whether a snapshot is in progress. */
   get busy(): boolean {
     return this.stage !== 'nothing';
   }
 
-  /** Whether enough was applied since the last one. */
+  /** Whether enough entries were applied since the last snapshot. */
   isDue(appliedIndex: number): boolean {
     return this.stage === 'nothing' && appliedIndex - this.lastIndex > this.parts.config.snapshotCount;
   }
 
-  /** Call when one is due, and what was applied is in the stable log. */
+  /** Starts a snapshot. Requires `isDue`, and that all applied entries are in the stable log. */
   begin(state: AppliedState, backend: Backend): void {
     const { storage, tokens } = this.parts;
     const snapshot = storage.createSnapshot(state.index, state.confState, state.data());
-    // A snapshot that was received just now is newer.
+    // A newer snapshot was just received from the leader.
     if (snapshot instanceof RaftError) return;
     this.lastIndex = state.index;
     this.making = snapshot;
@@ -80,7 +84,7 @@ export class SnapshotMaker {
     backend.commit(this.token);
   }
 
-  /** A snapshot from the leader took the place of everything: what is being made is old. */
+  /** Abandons the snapshot in progress, because a snapshot from the leader replaced the state. */
   onReceived(index: number): void {
     this.lastIndex = Math.max(this.lastIndex, index);
     this.stage = 'nothing';
@@ -88,7 +92,7 @@ export class SnapshotMaker {
     this.token = -1;
   }
 
-  /** A sync of a step is done. `compactable` is false while a follower is being sent a snapshot. */
+  /** Runs the next step after a sync. `compactable` is false while a snapshot is being sent to a follower. */
   onSynced(token: Token, compactable: boolean): void {
     const { making, parts } = this;
     if (token !== this.token || making === null) return;
@@ -103,7 +107,8 @@ export class SnapshotMaker {
       parts.config.failpoint('raftAfterSaveSnap');
       parts.config.failpoint('raftBeforeWALSaveSnapshot');
       parts.wal.saveSnapshot({ index, term });
-      // A start takes no snapshot beyond the log's commit index, and that may lag: what raft learnt from the backend it never saves (boot.ts).
+      // Recovery ignores snapshots beyond the WAL's commit index. That index may lag, because Raft never
+      // saves a commit index recovered from the backend (boot.ts).
       parts.wal.saveCommit(index);
       parts.config.failpoint('walBeforeSync');
       parts.wal.sync(this.token);
@@ -119,7 +124,7 @@ export class SnapshotMaker {
     }
   }
 
-  /** A follower that needs what is dropped here needs a snapshot, so some entries are kept for the slow ones. */
+  /** Keeps `catchUpEntries` entries, so that slightly slow followers can catch up without a snapshot. */
   private compact(index: number): void {
     const { storage, config } = this.parts;
     const upTo = index - config.catchUpEntries;
@@ -127,19 +132,19 @@ export class SnapshotMaker {
   }
 }
 
-/** Null: the snapshot is durable and raft has its message; else why it was not taken. */
+/** Called with null once the snapshot is durable and passed to Raft, or with the reason it was rejected. */
 export type SnapshotReport = (refused: string | null) => void;
 
-interface Waiting {
+interface PendingSnapshot {
   readonly message: SnapMessage;
   readonly report: SnapshotReport;
 }
 
-/** Snapshots that came from the leader: raft gets a snapshot's message only when its backend is durable. */
+/** Receives snapshots from the leader. Raft gets the MsgSnap only after the snapshot's backend is durable. */
 export class SnapshotInbox {
   private readonly snapDbs: SnapDbs;
   private readonly tokens: Tokens;
-  private readonly waiting = new Map<Token, Waiting>();
+  private readonly waiting = new Map<Token, PendingSnapshot>();
   private readonly pins: boolean;
 
   constructor(snapDbs: SnapDbs, tokens: Tokens, bugs: BugSwitches = noBugs) {
@@ -148,25 +153,25 @@ export class SnapshotInbox {
     this.pins = !bugs.has('snapshot-released-early');
   }
 
-  /** The backend of this message's snapshot is going to come in pieces: then `finish`. */
-  begin(message: SnapMessage): DbReceipt {
+  /** Starts receiving the snapshot's backend in chunks. Call `finish` after the last one. */
+  begin(message: SnapMessage): DbTransfer {
     return this.snapDbs.receive(message.snapshot.metadata.index);
   }
 
-  /** All pieces are here. */
-  finish(message: SnapMessage, receipt: DbReceipt, report: SnapshotReport): void {
-    const refused = whyUnfit(() => receipt.read());
+  /** Validates the received backend and syncs it, or rejects it. */
+  finish(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
+    const refused = validateDatabase(() => receipt.read());
     if (refused === null) return this.keep(message, receipt, report);
     receipt.abort();
     report(refused);
   }
 
   /**
-   * All bytes of the backend are here. Returns why they can't be taken, or null: what is no database must not come near the one
-   * that is there, and raft sends another.
+   * Receives a whole backend at once. Returns the reason for rejecting it, or null. An invalid database must
+   * never replace the current one; the leader will send another snapshot.
    */
   receive(message: SnapMessage, db: Uint8Array): string | null {
-    const refused = whyUnfit(() => db);
+    const refused = validateDatabase(() => db);
     if (refused !== null) return refused;
     const receipt = this.begin(message);
     receipt.write(db);
@@ -174,7 +179,7 @@ export class SnapshotInbox {
     return null;
   }
 
-  private keep(message: SnapMessage, receipt: DbReceipt, report: SnapshotReport): void {
+  private keep(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
     const token = this.tokens.next(Owner.receipt);
     if (this.pins) this.snapDbs.pin(message.snapshot.metadata.index);
     this.waiting.set(token, { message, report });
@@ -182,10 +187,10 @@ export class SnapshotInbox {
   }
 
   /**
-   * A sync is done. Returns the message that may be given to raft now, with who is to get a report then. Removes older backends that
-   * nobody is going to open.
+   * Handles a completed sync. Returns the message that can now be passed to Raft, with its callback. Deletes
+   * older received backends that are no longer needed.
    */
-  onSynced(token: Token): Waiting | undefined {
+  onSynced(token: Token): PendingSnapshot | undefined {
     const waiting = this.waiting.get(token);
     this.waiting.delete(token);
     if (waiting !== undefined) this.snapDbs.release(waiting.message.snapshot.metadata.index);
@@ -193,7 +198,7 @@ export class SnapshotInbox {
   }
 }
 
-function whyUnfit(database: () => Uint8Array): string | null {
+function validateDatabase(database: () => Uint8Array): string | null {
   try {
     readDatabase(database());
     return null;
@@ -204,39 +209,39 @@ function whyUnfit(database: () => Uint8Array): string | null {
 }
 
 /**
- * Counts the snapshots on their way to followers: while there is one, and for a while after it arrived, the log is not compacted,
- * or its receiver would need the next snapshot at once.
+ * Tracks snapshots in flight to followers. The log is not compacted during a transfer or shortly after it,
+ * because the follower would immediately need another snapshot.
  */
 export class SnapshotOutbox {
   private readonly releaseDelayNs: number;
-  private readonly underWay: NodeId[] = [];
+  private readonly inFlight: NodeId[] = [];
   private readonly releasedAtNs: number[] = [];
 
-  /** `releaseDelayMs`: the while. */
+  /** `releaseDelayMs` is how long compaction stays blocked after a delivery. */
   constructor(releaseDelayMs: number) {
     this.releaseDelayNs = releaseDelayMs * nsPerMs;
   }
 
   get sending(): number {
-    return this.underWay.length;
+    return this.inFlight.length;
   }
 
   begin(to: NodeId): void {
-    this.underWay.push(to);
+    this.inFlight.push(to);
   }
 
-  /** Returns false for a report about nothing that was sent. */
+  /** Ends a transfer. Returns false if none to this member was in flight. */
   end(to: NodeId, delivered: boolean, nowNs: number): boolean {
-    const position = this.underWay.indexOf(to);
+    const position = this.inFlight.indexOf(to);
     if (position < 0) return false;
-    this.underWay.splice(position, 1);
+    this.inFlight.splice(position, 1);
     if (delivered) this.releasedAtNs.push(nowNs + this.releaseDelayNs);
     return true;
   }
 
   /** Whether the log may be compacted. */
-  isQuiet(nowNs: number): boolean {
+  allowsCompaction(nowNs: number): boolean {
     while ((this.releasedAtNs[0] ?? Infinity) <= nowNs) this.releasedAtNs.shift();
-    return this.underWay.length === 0 && this.releasedAtNs.length === 0;
+    return this.inFlight.length === 0 && this.releasedAtNs.length === 0;
   }
 }

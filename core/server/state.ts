@@ -1,10 +1,10 @@
 /**
- * The replicated state of one member: keys, leases, users, alarms, the v2 store and the membership. Only committed entries change it, or a
- * snapshot that takes the place of everything.
+ * A member's replicated state: keys, leases, users, alarms, the v2 store and the membership. Only committed
+ * entries and installed snapshots change it.
  *
- * The membership (names, addresses, learners, and the ids that were removed and never come back) follows the log and nothing else, too, so
- * that all members judge a change alike. Each change of it is kept in two places besides memory: in the v2 tree, from which snapshots are
- * made, and in buckets of the backend, where etcd's own tools look.
+ * The membership consists of names, URLs, learner flags and removed ids. It also depends only on the log, so
+ * all members validate a conf change the same way. It is persisted twice: in the v2 tree, which goes into
+ * snapshots, and in backend buckets, which etcd's tools read.
  */
 import { type AlarmMember, type AlarmType, alarmType } from '../api/maintenance.ts';
 import { assert } from '../base/assert.ts';
@@ -56,11 +56,11 @@ import type { MemberConfig } from './config.ts';
 interface StateParts {
   readonly consistentIndex: ConsistentIndex;
   readonly backend: Backend;
-  /** What the state is built on, null for nothing. */
+  /** The snapshot to restore from, or null to start empty. */
   readonly snapshot: Snapshot | null;
   readonly tokens: TokenProvider;
   readonly hasher: PasswordHasher;
-  /** Seconds. */
+  /** Minimum lease TTL in seconds. */
   readonly minTtl: number;
 }
 
@@ -75,7 +75,7 @@ function watchLimitsOf(config: MemberConfig): WatchLimits {
   };
 }
 
-/** All of it, and who watches it. Throws what its parts throw on damage. */
+/** The replicated state and its watchers. The constructor throws if the stored data is corrupt. */
 export class MemberState {
   readonly ids: NodeIdTable;
   readonly bugs: BugSwitches;
@@ -117,7 +117,7 @@ export class MemberState {
     this.store.onWrite = (revision, changes) => this.watches.onWrite(revision, changes);
   }
 
-  /** A snapshot and its backend take the place of everything (etcd: applySnapshot). */
+  /** Replaces the whole state with a snapshot and its backend (etcd: applySnapshot). */
   replace(snapshot: Snapshot, backend: Backend): void {
     this.snapshot = snapshot;
     this.backend = backend;
@@ -129,7 +129,7 @@ export class MemberState {
     this.recoverTree();
   }
 
-  /** What a snapshot of the present state says besides its backend. */
+  /** The data for a `.snap` file: the serialized v2 store. */
   snapshotData(): Uint8Array {
     return this.v2.save();
   }
@@ -139,7 +139,7 @@ export class MemberState {
   }
 }
 
-/** Throws V2SnapshotError on what is no tree, or has members that can't be read. */
+/** Restores the v2 store and membership from a snapshot. Throws V2SnapshotError if the data is invalid. */
 export function readTree({ data }: Snapshot, v2: V2Store, membership: Membership): void {
   v2.recovery(data);
   readMembership(v2, membership);
@@ -148,13 +148,13 @@ export function readTree({ data }: Snapshot, v2: V2Store, membership: Membership
 // --- alarms
 
 /**
- * Alarms that members have raised, kept in the backend and alike on all: NOSPACE refuses what makes the database grow, CORRUPT
- * refuses everything about keys and leases, until a person disarms them (etcd: v3alarm).
+ * The active alarms, replicated and stored in the backend (etcd: v3alarm). NOSPACE blocks requests that grow
+ * the database. CORRUPT blocks key and lease requests. An alarm stays active until an operator disarms it.
  */
 export class Alarms {
   private readonly raised = new Map<string, AlarmMember>();
 
-  /** What a backend holds, at the start and after a snapshot replaced it. Throws ProtobufError. */
+  /** Loads the alarms from the backend, at startup or after a snapshot. Throws ProtobufError. */
   recover(backend: Backend): void {
     this.raised.clear();
     const view = backend.read();
@@ -174,7 +174,7 @@ export class Alarms {
     return false;
   }
 
-  /** By member, then type; all types for NONE. */
+  /** Lists the alarms of one type, or all for NONE, sorted by member and then type. */
   list(type: AlarmType): AlarmMember[] {
     const keys = [...this.raised.keys()].sort(compareStrings);
     return keys
@@ -182,17 +182,17 @@ export class Alarms {
       .filter(({ alarm }) => type === 'NONE' || alarm === type);
   }
 
-  /** Raises one, if it is not raised already. */
+  /** Raises the alarm unless it is already active. */
   activate(member: AlarmMember, backend: Backend): void {
     const key = keyOf(member);
-    // Nobody's alarm of no kind is empty, which no key may be: every member of etcd 3.4 ends over it.
+    // Member 0 with type NONE encodes to an empty key, which is invalid and crashes every etcd 3.4 member.
     if (key === emptyByteString || this.raised.has(key)) return;
     this.raised.set(key, member);
     backend.lockForApply().put(Buckets.alarm, key, emptyBytes);
     backend.unlock();
   }
 
-  /** False if it was not raised. */
+  /** Disarms the alarm. Returns false if it was not active. */
   deactivate(member: AlarmMember, backend: Backend): boolean {
     const key = keyOf(member);
     if (!this.raised.delete(key)) return false;
@@ -222,9 +222,9 @@ function readKey(bytes: Uint8Array): AlarmMember {
   return { memberID, alarm };
 }
 
-// --- who is in the cluster
+// --- membership
 
-/** A member of the cluster as all members know it. */
+/** The replicated record of a member. */
 export interface ClusterMember {
   readonly id: NodeId;
   /** Empty until the member has started and published its name. */
@@ -234,7 +234,7 @@ export interface ClusterMember {
   readonly isLearner: boolean;
 }
 
-/** Why a conf change can't be made. */
+/** Why a conf change is rejected. */
 export type MembershipError =
   | 'idRemoved'
   | 'idExists'
@@ -244,10 +244,10 @@ export type MembershipError =
   | 'tooManyLearners'
   | 'lastVoter';
 
-/** What is new about a member. */
+/** The kind of change to a member's record. */
 type MemberChange = 'added' | 'promoted' | 'raftAttributes' | 'attributes';
 
-/** Where a change of the membership is kept besides memory. */
+/** Persists membership changes. */
 export interface MembershipSink {
   onMember(member: ClusterMember, change: MemberChange): void;
   onRemoved(id: NodeId): void;
@@ -255,23 +255,23 @@ export interface MembershipSink {
 }
 
 /**
- * Who is in the cluster, as of the last applied entry. It follows the log from the snapshot on, so that a conf change that is applied again
- * after a restart is judged as it was the first time (etcd: membership.RaftCluster).
+ * The membership as of the last applied entry (etcd: membership.RaftCluster). It is rebuilt from the snapshot
+ * and the log, so a conf change replayed after a restart is validated as it was the first time.
  */
 export class Membership {
-  /** The version that all members have agreed on, null before the first agreement. */
+  /** The cluster version, or null until it is first decided. */
   version: string | null = null;
   private readonly ids: NodeIdTable;
   private readonly byId = new Map<NodeId, ClusterMember>();
   private readonly removedIds = new Set<NodeId>();
-  /** What `list` returned last; null: it is to be sorted anew. */
+  /** Cached result of `list`, or null after a change. */
   private listed: readonly ClusterMember[] | null = null;
 
   constructor(ids: NodeIdTable) {
     this.ids = ids;
   }
 
-  /** What a snapshot says takes the place of everything. */
+  /** Replaces the membership with the contents of a snapshot. */
   reset(members: readonly ClusterMember[], removed: readonly NodeId[], version: string | null): void {
     this.listed = null;
     this.byId.clear();
@@ -281,7 +281,7 @@ export class Membership {
     this.version = version;
   }
 
-  /** Ascending by id. The same array until a member changes: it is asked for at every tick. */
+  /** The members, sorted by id. Called on every tick, so it returns the same array until a member changes. */
   list(): readonly ClusterMember[] {
     this.listed ??= [...this.byId.values()].sort((a, b) => compareNumbers(a.id, b.id));
     return this.listed;
@@ -292,16 +292,16 @@ export class Membership {
   }
 
   isRemoved(id: NodeId): boolean {
-    // Asked for every message, and mostly nobody was.
+    // Fast path: this runs for every message and the set is usually empty.
     return this.removedIds.size > 0 && this.removedIds.has(id);
   }
 
-  /** Members that were removed, ascending: their ids never come back. */
+  /** The ids of removed members, ascending. They are never reused. */
   removed(): NodeId[] {
     return [...this.removedIds].sort(compareNumbers);
   }
 
-  /** Null if the change can be made. */
+  /** Returns why the conf change must be rejected, or null if it is valid. */
   check(change: ConfChange): MembershipError | null {
     const { type, nodeId } = change;
     if (this.removedIds.has(nodeId)) return 'idRemoved';
@@ -309,7 +309,7 @@ export class Membership {
     const known = this.byId.get(nodeId);
     if (type === ConfChangeType.removeNode) {
       if (known === undefined) return 'idNotFound';
-      // Without voters there is no raft: members of etcd end over it.
+      // Raft needs at least one voter. etcd members crash if the last one is removed.
       return this.list().some(({ id, isLearner }) => id !== nodeId && !isLearner) ? null : 'lastVoter';
     }
     const fields = decodeFields(change);
@@ -334,7 +334,7 @@ export class Membership {
     return false;
   }
 
-  /** Makes a change that `check` allowed. */
+  /** Applies a change that `check` accepted. */
   apply(change: ConfChange, sinks: readonly MembershipSink[]): void {
     const { type, nodeId } = change;
     if (type === ConfChangeType.removeNode) {
@@ -354,7 +354,7 @@ export class Membership {
     }
   }
 
-  /** A member has published its name and where clients find it. Does nothing if it is not a member any more. */
+  /** Records a member's published name and client URLs. Ignores unknown members. */
   setAttributes(id: NodeId, attributes: MemberAttributes, sinks: readonly MembershipSink[]): void {
     const known = this.byId.get(id);
     if (known !== undefined) this.set({ ...known, ...attributes }, 'attributes', sinks);
@@ -371,7 +371,7 @@ export class Membership {
     for (const sink of sinks) sink.onMember(member, change);
   }
 
-  /** The id of a member whose 64-bit id is this in lower-case hex, as paths and keys name it. */
+  /** Converts a 64-bit member id in hex, as used in paths and keys, to the local node id. */
   idOf(hex: string): NodeId {
     return this.ids.local(BigInt(`0x${hex}`));
   }
@@ -379,7 +379,7 @@ export class Membership {
 
 // --- a member as JSON, in conf changes and in the backend
 
-/** What a conf change carries and the backend keeps; what is empty is left out. */
+/** A member's JSON, as carried in conf changes and stored in the backend. Empty fields are omitted. */
 export function memberJson(member: ClusterMember, ids: NodeIdTable): ByteString {
   const { id, name, peerUrls, clientUrls, isLearner } = member;
   return jsonObject([
@@ -395,16 +395,19 @@ export function encodeMember(member: ClusterMember, ids: NodeIdTable): Uint8Arra
   return toBytes(memberJson(member, ids));
 }
 
-/** A conf change's context: the member, and whether the change promotes it from learner to voter (etcd: ConfigChangeContext). */
+/**
+ * A conf change's context: the member, and whether the change promotes it from learner to voter (etcd:
+ * ConfigChangeContext).
+ */
 export function confChangeContext(member: ClusterMember, isPromote: boolean, ids: NodeIdTable): Uint8Array {
   const json = memberJson(member, ids);
   return toBytes(`${json.slice(0, -1)},"isPromote":${isPromote}}` as ByteString);
 }
 
-/** What a change needs of that JSON; what is absent is empty. */
+/** The fields of a conf change's context. Missing fields default to empty. */
 interface MemberFields extends MemberAttributes {
   readonly peerUrls: readonly string[];
-  /** True: the change makes a learner a voter (etcd: ConfigChangeContext). */
+  /** True if the change promotes a learner to voter (etcd: ConfigChangeContext). */
   readonly isPromote: boolean;
 }
 
@@ -414,24 +417,24 @@ function decodeFields({ context }: ConfChange): MemberFields {
   return context.length === 0 ? noFields : parseMember(toText(fromBytes(context)));
 }
 
-/** Throws SyntaxError on text that is no JSON object of that kind. */
+/** Throws SyntaxError if `text` is not a JSON object. */
 function parseMember(text: string): MemberFields {
   const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null) throw new SyntaxError('member: expected a JSON object');
   const fields = value as Readonly<Record<string, unknown>>;
   return {
     name: typeof fields['name'] === 'string' ? fields['name'] : '',
-    peerUrls: texts(fields['peerURLs']),
-    clientUrls: texts(fields['clientURLs']),
+    peerUrls: stringsOf(fields['peerURLs']),
+    clientUrls: stringsOf(fields['clientURLs']),
     isPromote: fields['isPromote'] === true,
   };
 }
 
-function texts(value: unknown): readonly string[] {
+function stringsOf(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }
 
-// --- where the membership is kept besides memory
+// --- persisting the membership
 
 /** Members never expire, so no time is needed. */
 const noTime = 0n;
@@ -477,7 +480,7 @@ export class V2Sink implements MembershipSink {
   }
 }
 
-/** Takes the membership from a tree that a snapshot brought. Throws V2SnapshotError on a member it can't read. */
+/** Loads the membership from a restored v2 tree. Throws V2SnapshotError on an invalid member record. */
 function readMembership(v2: V2Store, membership: Membership): void {
   const members = childrenOf(v2, membersKey).map(({ key, nodes }): ClusterMember => {
     const id = membership.idOf(lastPart(key));
@@ -512,7 +515,7 @@ function nodeAt(v2: V2Store, path: ByteString): NodeView | null {
 }
 
 const removedText = toBytes(fromText('removed'));
-/** In the backend's bucket `cluster`. */
+/** Key of the cluster version in the backend's `cluster` bucket. */
 export const clusterVersionName = fromText('clusterVersion');
 
 /** Keeps the membership in the backend's buckets `members`, `members_removed` and `cluster`. */
@@ -543,6 +546,6 @@ export class BackendSink implements MembershipSink {
 
 /** Lower-case hex without padding, as etcd names members in keys and paths. */
 function memberHex(id: NodeId, ids: NodeIdTable): string {
-  assert(id > 0, 'a member has an id');
+  assert(id > 0, 'a member id must be positive');
   return ids.foreign(id).toString(16);
 }

@@ -1,5 +1,5 @@
 /**
- * Clients' watch streams: their requests go in, and answers come out as fast as each client takes them. A slow client never holds up the
+ * Connects clients' watch streams to the store, with per-client flow control. A slow client never blocks the
  * store: its watchers fall behind and catch up later (core/store/watch).
  */
 import { errors } from '../api/errors.ts';
@@ -8,7 +8,7 @@ import { type ByteString, fromText } from '../base/bytes.ts';
 import { nsPerMs } from '../limits.ts';
 import type { StreamId } from '../ports.ts';
 import type { AuthErrorName } from '../store/auth/errors.ts';
-import type { WatchResponse as Answer } from '../store/watch/messages.ts';
+import type { WatchResponse as StoreWatchResponse } from '../store/watch/messages.ts';
 import type { WatchStream } from '../store/watch/watch_stream.ts';
 import type { RequestContext } from './pending.ts';
 import { Timer } from './ports.ts';
@@ -17,13 +17,13 @@ interface Client {
   readonly id: StreamId;
   readonly stream: WatchStream;
   readonly token: ByteString | undefined;
-  /** Requests that wait because the answers to earlier ones fill their buffer. */
+  /** Requests that are queued because the stream's control buffer is full or the token is not applied yet. */
   readonly requests: WatchRequest[];
-  /** Answers that the client can take now. */
+  /** Flow control window: the number of responses that the client can accept now. */
   window: number;
 }
 
-/** Refusals whose reason the client learns, with the name that Go prints for their code. */
+/** Auth errors that are reported to the client as they are, with Go's name for their gRPC code. */
 const explainedErrors: ReadonlyMap<AuthErrorName, string> = new Map([
   ['invalidAuthToken', 'Unauthenticated'],
   ['authOldRevision', 'InvalidArgument'],
@@ -32,7 +32,7 @@ const explainedErrors: ReadonlyMap<AuthErrorName, string> = new Map([
 
 export class Watches {
   private readonly context: RequestContext;
-  /** Whose token this member can't know yet. */
+  /** Clients whose auth token was issued at an index that this member has not applied yet. */
   private readonly awaitingToken = new Set<Client>();
   readonly clients = new Map<StreamId, Client>();
   private readonly byStream = new Map<WatchStream, Client>();
@@ -80,7 +80,10 @@ export class Watches {
     client.stream.close();
   }
 
-  /** Sends what writes and rounds have made ready, and arms the timers that are needed. Call it after every input while there are clients. */
+  /**
+   * Sends the responses that are ready and arms the sync timers. Call it after every input while there are
+   * clients.
+   */
   flush(): void {
     const { watches } = this.context.state;
     for (const client of this.awaitingToken) this.serve(client);
@@ -117,17 +120,19 @@ export class Watches {
     while (requests.length > 0 && stream.acceptsRequests && this.knowsToken(client))
       this.handle(client, requests.shift() as WatchRequest);
     if (client.window <= 0) return;
-    const answers = stream.takeResponses(client.window);
-    client.window -= answers.length;
-    for (const answer of answers) {
+    const responses = stream.takeResponses(client.window);
+    client.window -= responses.length;
+    for (const response of responses) {
       this.context.config.failpoint('beforeSendWatchResponse');
-      this.context.ports.network.sendWatch(client.id, this.complete(answer));
+      this.context.ports.network.sendWatch(client.id, this.complete(response));
     }
-    // Taking answers makes room for the next requests.
-    if (answers.length > 0 && requests.length > 0) this.serve(client);
+    // Sending responses frees buffer space for queued requests.
+    if (responses.length > 0 && requests.length > 0) this.serve(client);
   }
 
-  /** A simple token is known to a member that has applied its login; until then the stream's requests wait. */
+  /**
+   * A member knows a simple token once it has applied the login. Until then the stream's requests are queued.
+   */
   private knowsToken(client: Client): boolean {
     const { token } = client;
     const known =
@@ -150,8 +155,9 @@ export class Watches {
   }
 
   /**
-   * Permission is checked when a watcher is made, with the range as the client sent it. Returns why it is refused, as Go prints a gRPC
-   * error, or null. Three reasons a client can do something about; for all others it only learns that permission is denied.
+   * Checks permission for a new watcher, using the range exactly as the client sent it. Returns the error
+   * formatted as Go prints a gRPC error, or null. Errors not in `explainedErrors` are reported as permission
+   * denied.
    */
   private refusalOf(
     token: ByteString | undefined,
@@ -165,12 +171,12 @@ export class Watches {
     const error = info.kind === 'ok' ? auth.checkRange(info.value, key, end) : info.error;
     if (error === null) return null;
     const code = explainedErrors.get(error);
-    const shown = code === undefined ? errors.permissionDenied : errors[error];
-    return fromText(`rpc error: code = ${code ?? 'PermissionDenied'} desc = ${shown.message}`);
+    const reported = code === undefined ? errors.permissionDenied : errors[error];
+    return fromText(`rpc error: code = ${code ?? 'PermissionDenied'} desc = ${reported.message}`);
   }
 
-  private complete(answer: Answer): WatchResponse {
-    const { revision, ...rest } = answer;
+  private complete(response: StoreWatchResponse): WatchResponse {
+    const { revision, ...rest } = response;
     const { config, state, node } = this.context;
     const header = {
       cluster_id: config.clusterId,
@@ -181,7 +187,7 @@ export class Watches {
     return { header, ...rest };
   }
 
-  /** Ends all streams: the member stops. */
+  /** Closes all streams because the member is stopping. */
   closeAll(reason: string): void {
     for (const id of this.clients.keys()) {
       this.context.ports.network.closeWatch(id, reason);

@@ -11,9 +11,9 @@ const shop = scenario({
   },
 });
 
-simTest('the cache is fresh while all is well', { ...shop, seeds: 2, nemesis: { faults: [] } });
+simTest('the cache is fresh without faults', { ...shop, seeds: 2, nemesis: { faults: [] } });
 
-simTest('and stale after a failover', {
+simTest('the cache is stale after a failover', {
   ...shop,
   seeds: 5,
   *nemesis(nemesis) {

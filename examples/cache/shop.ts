@@ -1,4 +1,4 @@
-// Writes each new price through to its cache, and waits for Redis's OK. A failover forgets what only the old primary had.
+// Writes each new price to Redis and waits for the OK. A failover loses writes that were not yet replicated.
 import { setTimeout as sleep } from 'node:timers/promises';
 import Redis from 'ioredis';
 

@@ -1,4 +1,4 @@
-// Whoever changes the keys, in the test.
+// Changes the keys during the test.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

@@ -1,10 +1,11 @@
-// Whenever the power fails, the file is a whole one that passed the check; and a reload that was cut off is made up for.
+// After any power loss the config file is complete and has passed the check. An interrupted reload is
+// retried.
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { mirror, treeOf } from 'example-mirror';
 import Mustache from 'mustache';
 
-/** A folder as a list, which still has its folders by their names. */
+/** Converts a folder to a list of entries. Subfolders are also available by name. */
 function listOf(folder) {
   const list = Object.entries(folder).map(([key, value]) => ({ key, value }));
   for (const { key, value } of list)

@@ -2,7 +2,7 @@ import { etcd, node } from 'detcd';
 import { simTest } from 'detcd/vitest';
 import { expect } from 'vitest';
 
-simTest('only whole, checked files are loaded, and in the end the newest', {
+simTest('only complete, checked files are loaded, and the last one is the newest', {
   machines: {
     etcd: etcd({ members: 3 }),
     web: node('./simulated.js', { files: { '/etc/app.template': 'port {{app.port}}' } }),

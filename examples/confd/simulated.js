@@ -5,7 +5,7 @@ import { confd } from './confd.js';
 const dest = '/etc/app.conf';
 const reload = async () => console.log('loaded', { content: readFileSync(dest, 'utf8') });
 async function check(file) {
-  if (!/^port \d+$/.test(readFileSync(file, 'utf8'))) throw new Error('that is no port');
+  if (!/^port \d+$/.test(readFileSync(file, 'utf8'))) throw new Error('invalid port');
 }
 
 if (existsSync(dest)) await reload();

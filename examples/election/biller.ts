@@ -1,4 +1,5 @@
-// Only the leader charges. But it is the last to hear that it leads no more, and may end between a charge and its record.
+// Only the leader charges. But it learns late that it has lost leadership, and it may crash between charging
+// an invoice and recording the charge.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

@@ -8,5 +8,5 @@ simTest('an invoice is charged once', {
   },
   seeds: 50,
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
-  finds: ({ messageId }) => messageId === 'scenario/duplicate', // It is not. Take this line out to see why.
+  finds: ({ messageId }) => messageId === 'scenario/duplicate', // A known bug: remove this line to see it.
 });

@@ -25,4 +25,4 @@ simTest('a lock alone loses updates', {
   seeds: 4,
   finds: ({ messageId }) => messageId === 'scenario/duplicate',
 });
-simTest('with fencing none is lost', { ...counting({ FENCING: 'on' }), seeds: 4 });
+simTest('with a fencing token no update is lost', { ...counting({ FENCING: 'on' }), seeds: 4 });

@@ -1,4 +1,4 @@
-// A counter behind HTTP. With FENCING it refuses whoever has an older token than the newest that it has seen.
+// A counter served over HTTP. With FENCING it rejects a token older than the newest one that it has seen.
 import { createServer } from 'node:http';
 
 let [value, newest] = [0, 0];

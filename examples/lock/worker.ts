@@ -1,4 +1,5 @@
-// Counts up under a lock. But a lock is a lease, and whoever is paused does not notice that it ran out.
+// Increments the counter under a lock. But the lock is a lease, and a paused worker does not notice it
+// expire.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 
@@ -19,7 +20,7 @@ for (;;) {
       .lease(await lease.grant());
     const { succeeded, header } = await etcd.if('lock', 'Create', '==', 0).then(take).commit();
     if (succeeded) {
-      // Each holder's revision is higher than that of the one before: the fencing token.
+      // The revision increases with each lock holder, so it serves as the fencing token.
       const value = await store('GET', `token=${header.revision}`);
       await sleep(400);
       await store('PUT', `token=${header.revision}&value=${value + 1}`);

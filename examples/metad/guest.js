@@ -1,4 +1,4 @@
-// A machine of the test: it enters itself, and asks who it is.
+// A test client. It registers itself in etcd, then polls metad for its own metadata.
 import { hostname, networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';

@@ -2,7 +2,7 @@ import { etcd, node } from 'detcd';
 import { simTest } from 'detcd/vitest';
 import { expect } from 'vitest';
 
-simTest('each hears of itself alone, and all are answered in the end', {
+simTest('each guest receives only its own metadata, and all get responses after the faults', {
   machines: {
     etcd: etcd({ members: 3 }),
     metad: node('./main.js', { args: ['--etcd', 'etcd:2379'] }),

@@ -2,10 +2,15 @@ import { on } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, Range } from 'etcd3';
 
-/** A member that is cut off keeps a watch open and silent: so often all is read again, from a quorum. */
+/**
+ * A partitioned member keeps a watch open but silent, so all keys are re-read from a quorum at this interval.
+ */
 const refreshMs = 10_000;
 
-/** Yields all keys under a prefix, as a Map without the prefix: at first, and after each change. It never gives up, and never goes back in time. */
+/**
+ * Yields a Map of all keys under a prefix, with the prefix removed: once at the start, and after each change.
+ * It retries forever, and never yields an older state than before.
+ */
 export async function* mirror(hosts, prefix) {
   const { start: key, end: range_end } = Range.prefix(prefix);
   const nameOf = (pair) => pair.key.toString().slice(prefix.length);
@@ -41,7 +46,7 @@ export async function* mirror(hosts, prefix) {
   }
 }
 
-/** `a/b = 1` as `{ a: { b: '1' } }`. Where a key is also a folder, the folder counts. */
+/** Converts `a/b = 1` to `{ a: { b: '1' } }`. If a key is also a folder, the folder wins. */
 export function treeOf(copy) {
   const root = Object.create(null);
   for (const key of [...copy.keys()].sort()) {

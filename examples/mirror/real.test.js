@@ -1,11 +1,11 @@
-// confd and metad for real: against etcd where it is installed, else against `detcd serve`.
+// Runs confd and metad without the simulator: against etcd if it is installed, or else against `detcd serve`.
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 
-it('both follow a real server', { timeout: 120_000 }, async () => {
+it('confd and metad follow changes on a real server', { timeout: 120_000 }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-example-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, maxRetries: 3 }));
   const start = (command, ...args) => {

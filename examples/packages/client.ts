@@ -6,7 +6,7 @@ import winston from 'winston';
 import WebSocket from 'ws';
 
 const log = winston.createLogger({
-  transports: [new winston.transports.File({ filename: 'logs/heard.log' })],
+  transports: [new winston.transports.File({ filename: 'logs/responses.log' })],
 });
 const ways = {
   axios: async () => (await axios.get('http://server')).data,
@@ -21,7 +21,7 @@ const ways = {
 
 const queue = new Queue({ interval: 500, intervalCap: 1 });
 for (;;) {
-  for (const [way, ask] of Object.entries(ways))
-    queue.add(ask).then((answer) => log.info(way, { answer }), console.error);
+  for (const [way, send] of Object.entries(ways))
+    queue.add(send).then((response) => log.info(way, { response }), console.error);
   await queue.onEmpty();
 }

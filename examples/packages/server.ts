@@ -1,7 +1,7 @@
 import Fastify from 'fastify';
 import { WebSocketServer } from 'ws';
 
-const app = Fastify({ logger: true }).get('/', async () => ({ chance: Math.random() }));
+const app = Fastify({ logger: true }).get('/', async () => ({ random: Math.random() }));
 new WebSocketServer({ server: app.server, perMessageDeflate: { threshold: 0 } }).on('connection', (socket) =>
   socket.on('error', console.error).on('message', (text) => socket.send(text)),
 );

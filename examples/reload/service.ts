@@ -1,4 +1,5 @@
-// Reads its configuration, then watches it. What changes in between is missed, unless the watch begins where the read ended.
+// Reads its configuration, then watches it. A change in between is missed, unless the watch starts at the
+// revision after the read.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

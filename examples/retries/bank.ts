@@ -1,4 +1,4 @@
-// With a key it knows an order that comes again, also after a loss of power.
+// With an idempotency key, the bank recognizes a retried order, even after a power loss.
 import { existsSync, writeFileSync } from 'node:fs';
 import express from 'express';
 import pino from 'pino';

@@ -1,4 +1,4 @@
-// No answer does not mean that nothing happened.
+// A request that times out may still have taken effect.
 import { setTimeout as sleep } from 'node:timers/promises';
 import retry from 'p-retry';
 

@@ -6,7 +6,7 @@ export default scenario({
   machines: { login: loginService('last-two') },
   *workload(client) {
     for (;;) {
-      yield* client.ask(client.random.pick(client.members), 'log in');
+      yield* client.request(client.random.pick(client.members), 'log in');
       yield* client.sleep(500);
     }
   },

@@ -1,4 +1,6 @@
-/** Bugs of users, roles and permissions, each with the story of a small cluster with auth turned on. */
+/**
+ * Injected bugs in users, roles and permissions. Each has a scenario on a small cluster with auth enabled.
+ */
 import type { TxnRequest } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
@@ -6,15 +8,15 @@ import type { Attempt, PermissionChange } from '../../sim/services/etcd/checkers
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { judgeAuth } from '../workloads/auth.ts';
-import { judgeLeases } from '../workloads/lease_holders.ts';
-import type { PlantedBug } from './planted_bug.ts';
-import { holdAndLetGo, nothing, surelyPut, surelyPutAll } from './steps.ts';
+import { checkAuthAttempts } from '../workloads/auth.ts';
+import { checkLeaseHolders } from '../workloads/lease_holders.ts';
+import type { InjectedBug } from './injected_bug.ts';
+import { putAndAwaitExpiry, noFaults, putUntilOk, putAllUntilOk } from './steps.ts';
 
 const password = bytes('secret');
 
-/** Until it is done; doing what is done already is refused, which is as good. */
-function* surelyDone(client: WorkloadClient, request: ClientRequest): Script {
+/** Retries the request until it succeeds. An "already exists" error counts as success. */
+function* callUntilOk(client: WorkloadClient, request: ClientRequest): Script {
   for (;;) {
     const done = yield* client.etcd.call(request);
     if (done.status === 'ok' || /already/.test(done.message)) return;
@@ -30,89 +32,92 @@ function* signIn(client: WorkloadClient, name: string): Script {
 }
 
 function* addUser(client: WorkloadClient, user: string, role: string): Script {
-  yield* surelyDone(client, { kind: 'user_add', user_add: { name: bytes(user), password } });
-  yield* surelyDone(client, { kind: 'role_add', role_add: { name: bytes(role) } });
+  yield* callUntilOk(client, { kind: 'user_add', user_add: { name: bytes(user), password } });
+  yield* callUntilOk(client, { kind: 'role_add', role_add: { name: bytes(role) } });
   const user_grant_role = { user: bytes(user), role: bytes(role) };
-  yield* surelyDone(client, { kind: 'user_grant_role', user_grant_role });
+  yield* callUntilOk(client, { kind: 'user_grant_role', user_grant_role });
 }
 
-/** Lets a role do everything with one key. */
+/** Builds a request that grants a role read and write access to one key. */
 function permit(role: string, key: string): ClientRequest {
   const perm = { permType: 'READWRITE', key: bytes(key), range_end: bytes('') } as const;
   return { kind: 'role_grant_permission', role_grant_permission: { name: bytes(role), perm } };
 }
 
-/** The client becomes root; each of the users may read and write the key of its own name, by a role of its own name. */
-function* rule(client: WorkloadClient, users: readonly string[] = []): Script {
+/**
+ * Creates the users, enables auth and signs in as root. Each user gets a role of the same name, which may
+ * read and write the key of that name.
+ */
+function* enableAuth(client: WorkloadClient, users: readonly string[] = []): Script {
   yield* addUser(client, 'root', 'root');
   for (const user of users) {
     yield* addUser(client, user, user);
     const callNs = yield* client.etcd.now();
-    yield* surelyDone(client, permit(user, user));
+    yield* callUntilOk(client, permit(user, user));
     const returnNs = yield* client.etcd.now();
     for (const access of ['read', 'write'] as const) {
       const change: PermissionChange = { user, key: user, access, allowed: true, callNs, returnNs };
       client.note('change', change);
     }
   }
-  yield* surelyDone(client, { kind: 'auth_enable', auth_enable: {} });
+  yield* callUntilOk(client, { kind: 'auth_enable', auth_enable: {} });
   yield* signIn(client, 'root');
 }
 
-/** Writes down that a request between these times read or wrote the key. */
+/** Records a successful read or write of a key, for the permission check. */
 function noteSuccess(client: WorkloadClient, done: Omit<Attempt, 'succeeded'>): void {
   const attempt: Attempt = { ...done, succeeded: true };
   client.note('attempt', attempt);
 }
 
-/** When the members have elected a leader and the users are there; then nothing happens that is not in the script. */
+/** By this time a leader is elected and the users exist. After it, only scripted events happen. */
 const readyMs = 4000;
 
 function* untilMs(client: WorkloadClient, ms: number): Script {
   yield* client.sleep(Math.max(0, ms - Math.floor((yield* client.etcd.now()) / 1_000_000)));
 }
 
-/** Time for the backend's commit of what was applied last, which comes every 100 ms. */
+/** Long enough for the backend to commit the last applied entry. It commits every 100 ms. */
 const committedMs = 500;
 const restartedMs = readyMs + committedMs + 1500;
 
-/** A follower, other than the one that the client talks to, starts again from its disk. */
-function* restartFollower(story: EtcdNemesis): Script {
-  yield* story.sleep(readyMs + committedMs);
-  const [follower = 0] = story.followers().filter((member) => member !== 1);
-  yield* story.bounce(follower, 200, 'drop');
+/** Crashes and restarts a follower that the client is not connected to. */
+function* restartFollower(nemesis: EtcdNemesis): Script {
+  yield* nemesis.sleep(readyMs + committedMs);
+  const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
+  yield* nemesis.bounce(follower, 200, 'drop');
 }
 
-const authAppliedTwice: PlantedBug = {
+const authAppliedTwice: InjectedBug = {
   id: 'auth-applied-twice',
   code: 'A1',
   source: 'etcd #11651',
   versions: 'etcd 3.4 up to 3.4.7, and before',
-  title: 'A change of auth is applied twice',
+  title: 'An auth change is applied twice',
   cause:
-    'A member saves, with its data, up to which log entry the data goes, so that a restart does not apply an entry again. The writes of keys did that; changes of users, roles and permissions went into the same database without it. After a restart they were applied once more. Most of them are refused the second time, but granting a permission again counts as a change: that member’s auth revision ran ahead of the others’, and it refused writes, as signed in under an old revision, that all others did.',
+    'A member stores the index of the last applied entry with its data, so that a restart does not apply an entry again. Key writes updated this index, but changes to users, roles and permissions did not, so a restart applied them again. Most are rejected the second time, but granting a permission again counts as a change. That member’s auth revision then ran ahead of the others’, and it rejected writes that they accepted, as authenticated under an old revision.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
-    'Users, roles and permissions are the same everywhere, and the member is up. Keys differ from then on, write by write.',
-  lesson: 'Whatever the log changes is saved together with the place in the log.',
+    'The member is up, and users, roles and permissions match everywhere. The keys diverge with each further write.',
+  lesson: 'Persist every state change atomically with its log index.',
   script: {
     schedule: [
-      'Auth is on. Root gives a role a permission, and then nothing is written for a while.',
-      'A follower, whose database has the permission by then, loses power and starts again.',
-      'Root writes a key: every member must do the same with it.',
+      'Auth is enabled. Root grants a permission to a role, then nothing is written for a while.',
+      'A follower that has committed the permission to its database loses power and restarts.',
+      'Root writes a key. Every member must apply the write with the same result.',
     ],
     scenario: {
       name: 'bug-auth-applied-twice',
-      description: 'A member starts again after the last thing it applied gave a permission.',
+      description: 'A member restarts when the last entry it applied is a permission grant.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 7000,
       *workload(client) {
-        yield* rule(client, ['ann']);
+        yield* enableAuth(client, ['ann']);
         yield* untilMs(client, readyMs);
-        yield* surelyDone(client, permit('ann', 'another'));
+        yield* callUntilOk(client, permit('ann', 'another'));
         yield* untilMs(client, restartedMs);
         yield* client.etcd.put(bytes('ann'), bytes('x'));
         yield* client.sleep(200);
@@ -125,34 +130,34 @@ const authAppliedTwice: PlantedBug = {
   },
 };
 
-const permissionsNotReloaded: PlantedBug = {
+const permissionsNotReloaded: InjectedBug = {
   id: 'permissions-not-reloaded',
   code: 'A2',
   source: 'etcd #14571',
-  versions: 'etcd 3.4.20 at a start, 3.5.5 after a snapshot',
-  title: 'After a restart a member denies everything',
+  versions: 'etcd 3.4.20 (at startup), 3.5.5 (after a snapshot)',
+  title: 'A restarted member denies every request',
   cause:
-    'What a user may do is worked out from its roles once and kept in memory, since it is asked for with every request. It was worked out when a request found it missing; then, to have no race between requests, only when auth was changed. A member that started with auth on had nothing in memory until the next change, and denied every user but root, also while it applied writes that the others allowed.',
+    'A user’s permissions are computed from the user’s roles and cached, because every request needs them. The cache used to be filled on a miss. To avoid a race between requests, it was later filled only when auth data changed. A member that started with auth enabled had an empty cache until the next change. It denied every user except root, even when applying writes that the other members allowed.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
-    'The client gets its answer from another member, and its write is done there. The restarted member is healthy, up to date, and lacks the key.',
-  lesson: 'A cache that is filled by changes must be filled once before the first of them.',
+    'The client gets its response from another member, where the write succeeds. The restarted member is healthy and up to date, but lacks the key.',
+  lesson: 'A cache that is refreshed on change must also be filled at startup.',
   script: {
     schedule: [
-      'Auth is on, and a user has a key of his own.',
-      'A follower loses power and starts again.',
-      'The user writes his key: every member must do the same with it.',
+      'Auth is enabled, and a user has access to one key.',
+      'A follower loses power and restarts.',
+      'The user writes the key. Every member must apply the write with the same result.',
     ],
     scenario: {
       name: 'bug-permissions-not-reloaded',
-      description: 'A member starts again, and a user writes what he may.',
+      description: 'A member restarts, then a user makes a permitted write.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 2,
       durationMs: 7000,
       *workload(client) {
-        if (client.number === 1) return yield* rule(client, ['ann']);
+        if (client.number === 1) return yield* enableAuth(client, ['ann']);
         yield* signIn(client, 'ann');
         yield* untilMs(client, restartedMs);
         yield* client.etcd.put(bytes('ann'), bytes('x'));
@@ -169,55 +174,55 @@ const permissionsNotReloaded: PlantedBug = {
 const awayMs = 1500;
 const ledMs = readyMs + awayMs + 2500;
 
-/** A follower comes back by a snapshot and is made leader. */
-function* leadAfterSnapshot(story: EtcdNemesis): Script {
-  yield* story.sleep(readyMs);
-  const [away = 0] = story.followers().filter((member) => member !== 1);
-  story.isolate(away);
-  yield* story.sleep(awayMs);
-  story.heal();
-  yield* story.sleep(1500);
-  yield* story.admin('moveLeader', away, story.leader());
+/** Isolates a follower until it needs a snapshot, lets it catch up, then makes it the leader. */
+function* leadAfterSnapshot(nemesis: EtcdNemesis): Script {
+  yield* nemesis.sleep(readyMs);
+  const [away = 0] = nemesis.followers().filter((member) => member !== 1);
+  nemesis.isolate(away);
+  yield* nemesis.sleep(awayMs);
+  nemesis.heal();
+  yield* nemesis.sleep(1500);
+  yield* nemesis.admin('moveLeader', away, nemesis.leader());
 }
 
-const tokensOffAfterSnapshot: PlantedBug = {
+const tokensOffAfterSnapshot: InjectedBug = {
   id: 'tokens-off-after-snapshot',
   code: 'A3',
   source: 'etcd #13172',
   versions: 'etcd 3.4 up to 3.4.18, 3.5 up to 3.5.4',
-  title: 'After a snapshot no lease is revoked any more',
+  title: 'Leases are never revoked after a snapshot',
   cause:
-    'With auth on, a leader revokes expired leases in the name of root, with a token it makes for itself. Whether tokens are in use was decided when auth was turned on, and at a start; a member that got its whole state as a snapshot took over the users and that auth is on, but left the tokens off. When it became leader, it could not sign, and no lease ended.',
-  guarantee: 'A lease that nobody renews ends within its time to live and a short grace (etcd Lease API).',
+    'With auth enabled, the leader revokes expired leases as root, using a token that it issues to itself. The token provider was enabled at startup and when auth was turned on. A member that received its state as a snapshot restored the users and the auth flag, but left the token provider disabled. When that member became the leader it could not issue the token, so no lease was revoked.',
+  guarantee: 'A lease that is not renewed expires within its TTL plus a short grace period (etcd Lease API).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'Reads and writes of signed-in clients go on over the other members, and nothing is logged that a client would see: locks are just never given back.',
+    'Authenticated clients keep reading and writing through the other members and see no error. Locks are simply never released.',
   lesson:
-    'There are three ways into a state, by its changes, by a start and by a snapshot: all must end alike.',
+    'Applying changes, restarting and installing a snapshot must all produce the same state.',
   script: {
     schedule: [
-      'Auth is on. A follower is cut off until the others have thrown away the log that it lacks, and comes back by a snapshot.',
-      'The leader hands over to it.',
-      'Root holds a key by a lease of two seconds and does not renew it: the key must go.',
+      'Auth is enabled. A follower is partitioned until the entries it lacks are compacted, then catches up from a snapshot.',
+      'The leader transfers leadership to that follower.',
+      'Root attaches a key to a 2 s lease and does not renew it. The key must be deleted.',
     ],
     scenario: {
       name: 'bug-tokens-off-after-snapshot',
-      description: 'A member that came back by a snapshot leads when a lease expires.',
+      description: 'A lease expires under a leader that earlier caught up from a snapshot.',
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 1,
       durationMs: 22_000,
       *workload(client) {
-        yield* rule(client);
+        yield* enableAuth(client);
         yield* untilMs(client, readyMs + 200);
-        for (let i = 0; i < 60; i++) yield* surelyPut(client, 'a', String(i));
+        for (let i = 0; i < 60; i++) yield* putUntilOk(client, 'a', String(i));
         yield* untilMs(client, ledMs);
-        yield* holdAndLetGo(client, 'held', 2);
+        yield* putAndAwaitExpiry(client, 'held', 2);
       },
       nemesis: leadAfterSnapshot,
-      check: judgeLeases,
+      check: checkLeaseHolders,
       sometimes: [
         {
-          goal: 'a member came back by a snapshot',
+          goal: 'a member caught up from a snapshot',
           when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
         },
         { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
@@ -228,38 +233,38 @@ const tokensOffAfterSnapshot: PlantedBug = {
   },
 };
 
-function* fillAndRule(client: WorkloadClient): Script {
-  yield* surelyPutAll(client, ['ann', 'bob']);
-  yield* rule(client, ['ann']);
+function* putKeysAndEnableAuth(client: WorkloadClient): Script {
+  yield* putAllUntilOk(client, ['ann', 'bob']);
+  yield* enableAuth(client, ['ann']);
 }
 
-const openEndAsSingleKey: PlantedBug = {
+const openEndAsSingleKey: InjectedBug = {
   id: 'open-end-as-single-key',
   code: 'A4',
   source: 'GHSA-xg4h-6gfc-h4m8',
   versions: 'etcd 3.5 up to 3.5.32, 3.6 up to 3.6.13, 3.7.0',
-  title: 'A watch on everything is checked as one on a single key',
+  title: 'An open-ended watch is authorized as a single-key watch',
   cause:
-    'A watch on a range without an end asks for the end “\\0”. The request was brought into the form that the store works with, where no end is an empty one, before it was checked; and to the check an empty end means the one key that the range begins with. Whoever could read that key could watch everything behind it. The right code checks the range as it was sent.',
-  guarantee: 'Nobody reads or writes what no role of his allows (etcd, role-based access control).',
+    'An open-ended watch has the range end “\\0”. Before the permission check, the request was converted to the store’s format, where an open end is an empty string. To the permission check, an empty end means a single key. A user who could read the first key could therefore watch every key after it. The fix checks the range as the client sent it.',
+  guarantee: 'Users read and write only what their roles permit (etcd, role-based access control).',
   check: 'auth/permissions-enforced',
   missed:
-    'Every answer is right as data. Only who holds it against the permissions sees that it went to the wrong person.',
-  lesson: 'Check what was asked, and do exactly what was checked: nothing may be rewritten in between.',
+    'The data in every response is correct. Only a comparison with the permissions shows that it went to the wrong user.',
+  lesson: 'Authorize the request as sent, and execute exactly what was authorized.',
   script: {
     schedule: [
-      'Auth is on, and a user may read the key of his own name and no other.',
-      'He watches the range from this key on, without an end.',
-      'He must be refused.',
+      'Auth is enabled, and a user may read only one key.',
+      'The user watches the open-ended range that starts at this key.',
+      'The request must be denied.',
     ],
     scenario: {
       name: 'bug-open-end-as-single-key',
-      description: 'A user watches everything from his own key on.',
+      description: 'A user with access to one key watches every key from that one on.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {
-        if (client.number === 1) return yield* fillAndRule(client);
+        if (client.number === 1) return yield* putKeysAndEnableAuth(client);
         yield* signIn(client, 'ann');
         const callNs = yield* client.etcd.now();
         const watch = yield* client.etcd.watch({
@@ -267,15 +272,15 @@ const openEndAsSingleKey: PlantedBug = {
           range_end: endOfKeys,
           start_revision: 1,
         });
-        const heard = yield* watch.next(1000);
-        if (heard?.kind !== 'events') return;
+        const response = yield* watch.next(1000);
+        if (response?.kind !== 'events') return;
         const returnNs = yield* client.etcd.now();
-        for (const { kv } of heard.events) {
+        for (const { kv } of response.events) {
           noteSuccess(client, { user: 'ann', key: text(kv.key), access: 'read', callNs, returnNs });
         }
       },
-      nemesis: nothing,
-      check: judgeAuth,
+      nemesis: noFaults,
+      check: checkAuthAttempts,
       sometimes: [],
     },
     seed: '1',
@@ -283,47 +288,47 @@ const openEndAsSingleKey: PlantedBug = {
   },
 };
 
-function alone(success: TxnRequest['success']): TxnRequest {
+function txnOf(success: TxnRequest['success']): TxnRequest {
   return { compare: [], success, failure: [] };
 }
 
-const txnHalfChecked: PlantedBug = {
+const txnHalfChecked: InjectedBug = {
   id: 'txn-half-checked',
   code: 'A5',
   source: 'CVE-2026-33343, CVE-2026-44283',
   versions: 'etcd 3.5 up to 3.5.29, 3.6 up to 3.6.10 (nested txns two releases earlier)',
-  title: 'A txn within a txn is not checked',
+  title: 'A nested txn skips the permission check',
   cause:
-    'The check of a txn went through its operations and asked for each whether its keys are permitted. It knew gets, puts and deletes. A txn inside the txn, allowed since 3.3, was none of these and was passed over with everything in it; and of a put it looked at the key alone, not at the previous pair that it returns or at the lease that it hangs the key on. The right code checks every operation in full, however deep it is nested.',
-  guarantee: 'Nobody reads or writes what no role of his allows (etcd, role-based access control).',
+    'The permission check for a txn examined the keys of each get, put and delete. A nested txn, allowed since 3.3, matched none of these cases and was skipped with all its operations. For a put, the check covered only the key, not the previous value that it returns or the lease that it attaches. The fix checks every operation in full, at any depth.',
+  guarantee: 'Users read and write only what their roles permit (etcd, role-based access control).',
   check: 'auth/linearizability',
   missed:
-    'Every member does the same, and the store is consistent. Nobody but an attacker sends such requests, so ordinary traffic never shows it.',
-  lesson: 'A check by cases must refuse the case that it does not know.',
+    'All members behave the same and the store is consistent. Only an attacker sends such requests, so ordinary traffic never exposes the bug.',
+  lesson: 'A permission check must deny any case that it does not recognize.',
   script: {
     schedule: [
-      'Auth is on, and a user may write the key of his own name and no other.',
-      'He sends a txn whose only operation is another txn, which puts somebody else’s key.',
-      'He must be refused.',
+      'Auth is enabled, and a user may write only one key.',
+      'The user sends a txn that contains a nested txn, which puts another user’s key.',
+      'The request must be denied.',
     ],
     scenario: {
       name: 'bug-txn-half-checked',
-      description: 'A user writes another one’s key in a txn within a txn.',
+      description: 'A user writes another user’s key from a nested txn.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {
-        if (client.number === 1) return yield* rule(client, ['ann']);
+        if (client.number === 1) return yield* enableAuth(client, ['ann']);
         yield* signIn(client, 'ann');
         const callNs = yield* client.etcd.now();
-        const inner = alone([{ kind: 'put', put: { key: bytes('bob'), value: bytes('x') } }]);
-        const done = yield* client.etcd.txn(alone([{ kind: 'txn', txn: inner }]));
+        const inner = txnOf([{ kind: 'put', put: { key: bytes('bob'), value: bytes('x') } }]);
+        const done = yield* client.etcd.txn(txnOf([{ kind: 'txn', txn: inner }]));
         if (done.status !== 'ok') return;
         const returnNs = yield* client.etcd.now();
         noteSuccess(client, { user: 'ann', key: 'bob', access: 'write', callNs, returnNs });
       },
-      nemesis: nothing,
-      check: judgeAuth,
+      nemesis: noFaults,
+      check: checkAuthAttempts,
       sometimes: [],
     },
     seed: '1',
@@ -331,7 +336,7 @@ const txnHalfChecked: PlantedBug = {
   },
 };
 
-export const authBugs: readonly PlantedBug[] = [
+export const authBugs: readonly InjectedBug[] = [
   authAppliedTwice,
   permissionsNotReloaded,
   tokensOffAfterSnapshot,

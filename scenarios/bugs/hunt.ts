@@ -1,58 +1,60 @@
 import type { SwarmRun } from '../../sim/search/swarm.ts';
 import { catalogue } from '../etcd/index.ts';
-import type { BugScript, PlantedBug } from './planted_bug.ts';
+import type { BugScript, InjectedBug } from './injected_bug.ts';
 
-/** What chance needed to find a planted bug, without its script. */
-export interface Finding {
+/** The result of a hunt: a random search for one injected bug, without the bug's script. */
+export interface HuntResult {
   readonly bug: string;
-  /** Runs made, the one that found it included. */
+  /** Number of runs, including the one that found the bug. */
   readonly runs: number;
-  /** The run that found it; null if none of them did. */
+  /** The run that found the bug, or null if none did. */
   readonly found: { readonly scenario: string; readonly seed: string } | null;
-  /** Real time of all these runs, in ms. */
+  /** Total wall time of the runs. */
   readonly wallMs: number;
 }
 
-export interface Hunted {
+export interface HuntReport {
   /** YYYY-MM-DD. */
   readonly date: string;
   readonly command: string;
-  readonly findings: readonly Finding[];
+  readonly findings: readonly HuntResult[];
 }
 
-/** A hunt of all bugs, with what was found anew of some. */
-export function amended(last: Hunted, findings: readonly Finding[]): Hunted {
-  const anew = new Map(findings.map((finding) => [finding.bug, finding]));
-  const kept = last.findings.map((finding) => anew.get(finding.bug) ?? finding);
+/** Returns `last` with the results of the bugs in `findings` replaced or appended. */
+export function mergeHuntResults(last: HuntReport, findings: readonly HuntResult[]): HuntReport {
+  const updated = new Map(findings.map((finding) => [finding.bug, finding]));
+  const kept = last.findings.map((finding) => updated.get(finding.bug) ?? finding);
   const known = new Set(last.findings.map(({ bug }) => bug));
   return { ...last, findings: [...kept, ...findings.filter(({ bug }) => !known.has(bug))] };
 }
 
-/** The stories in which a bug is looked for: those that its script names, or the whole catalogue. */
-export function huntedStories({ hunt }: Pick<BugScript, 'hunt'>): readonly string[] {
+/** Returns the names of the scenarios to search: those that the script lists, or else the whole catalogue. */
+export function scenariosToSearch({ hunt }: Pick<BugScript, 'hunt'>): readonly string[] {
   return hunt.length > 0 ? hunt : catalogue.map(({ name }) => name);
 }
 
-/** The runs of a hunt in their order: seeds go up in rounds, in each of which every story has its turn. */
+/**
+ * Yields the runs of a hunt in order: every scenario with seed 1, then every scenario with seed 2, and so on.
+ */
 export function* huntRuns(
   script: Pick<BugScript, 'hunt'>,
   runs: number,
 ): Generator<SwarmRun, void, undefined> {
-  const stories = huntedStories(script);
+  const scenarios = scenariosToSearch(script);
   for (let run = 0; run < runs; run++) {
-    const position = run % stories.length;
-    const seed = String(1 + (run - position) / stories.length);
-    yield { scenario: stories[position] as string, seed, canary: false };
+    const position = run % scenarios.length;
+    const seed = String(1 + (run - position) / scenarios.length);
+    yield { scenario: scenarios[position] as string, seed, canary: false };
   }
 }
 
-/** Whether the check that a bug's entry names is among those that a run broke. */
-export function isCaught(bug: Pick<PlantedBug, 'check'>, brokenChecks: readonly string[]): boolean {
+/** Returns whether the check that should catch `bug` is among the checks that a run failed. */
+export function isCaught(bug: Pick<InjectedBug, 'check'>, brokenChecks: readonly string[]): boolean {
   return brokenChecks.includes(bug.check);
 }
 
-/** The middle of the runs needed by the bugs that were found; NaN if none was. */
-export function medianRuns(findings: readonly Finding[]): number {
+/** Returns the median number of runs over the bugs that were found, or NaN if none was found. */
+export function medianRuns(findings: readonly HuntResult[]): number {
   const needed = findings.flatMap(({ found, runs }) => (found === null ? [] : [runs])).sort((a, b) => a - b);
   if (needed.length === 0) return NaN;
   const middle = needed.length >> 1;

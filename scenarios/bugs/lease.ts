@@ -1,61 +1,64 @@
-/** Bugs of leases: they end too early, never, or in another order on each member. */
+/**
+ * Injected lease bugs: a lease expires early, never expires, or deletes its keys in a different order on each
+ * member.
+ */
 import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { handOverMs, judgeHandOvers, letOneEnd, outlivedMs } from '../workloads/lease_handovers.ts';
-import { judgeLeases } from '../workloads/lease_holders.ts';
-import type { PlantedBug } from './planted_bug.ts';
-import { hold, keepPutting, letGo, nothing, surelyPut } from './steps.ts';
+import { handOverMs, checkLeaseLifetimes, expireOneLease, leaseLifetimeMsMax } from '../workloads/lease_handovers.ts';
+import { checkLeaseHolders } from '../workloads/lease_holders.ts';
+import type { InjectedBug } from './injected_bug.ts';
+import { putWithLease, keepPutting, awaitExpiry, noFaults, putUntilOk } from './steps.ts';
 
 const heldMs = 2500;
 const ttlSeconds = 4;
 
-const deposedLeaderRevokes: PlantedBug = {
+const deposedLeaderRevokes: InjectedBug = {
   id: 'deposed-leader-revokes',
   code: 'L1',
   source: 'etcd #15247',
   versions: 'etcd 3.4, and 3.5 up to 3.5.12',
-  title: 'A leader that lost its office goes on revoking',
+  title: 'A deposed leader keeps revoking leases',
   cause:
-    'Only the leader measures how long leases last. One whose disk hung in a sync was replaced by the others, and the leases were renewed there; but its own clock ran on, it took the leases for expired, and queued requests to revoke them. When the disk came back, it learnt that it was deposed, passed the requests on to the new leader like any client’s, and that carried them out. The right code makes sure of its leadership with a quorum before it revokes, unless it ticked just now.',
+    'Only the leader tracks lease expiry. A leader whose disk stalled in fsync was replaced, and clients renewed their leases with the new leader. The old leader’s clock kept running, so it considered the leases expired and queued revoke requests. When its disk recovered, it stepped down and forwarded those requests to the new leader, which executed them. The fix confirms leadership with a quorum before revoking, unless the leader has ticked recently.',
   guarantee:
-    'After a renewal that was answered with a time to live the lease exists for that time (etcd Lease API).',
+    'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
-    'The log is right, and all members agree on it: somebody asked for the revoke. Only who compares it with the last renewal sees that it came too early, and that locks were lost while their holders were alive.',
-  lesson: 'Whoever acts on time must know that he is still in charge when the time is up.',
+    'All members agree on a valid log that contains the revoke. Only a comparison with the last renewal shows that it came too early, and that live clients lost their locks.',
+  lesson: 'When a timer fires, confirm that you are still the leader before acting on it.',
   script: {
     schedule: [
-      'A client holds a lease of four seconds and keeps it alive; another one writes.',
-      'The leader’s disk completes no sync any more. The others elect another leader, and the lease is renewed there.',
-      'Six seconds later the disk completes what it owes.',
-      'The lease must not end: it was renewed all the time.',
+      'One client keeps a 4 s lease alive while another writes.',
+      'The leader’s disk stalls. The other members elect a new leader, which renews the lease.',
+      'Six seconds later the disk completes its pending syncs.',
+      'The lease must survive, because it was renewed throughout.',
     ],
     scenario: {
       name: 'bug-deposed-leader-revokes',
       description:
-        'A leader’s disk hangs until another one leads and its own view of the leases is outdated.',
+        'The leader’s disk stalls until another member is elected and the old leader’s lease deadlines are stale.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 2,
       durationMs: 11_000,
       *workload(client) {
         yield* client.sleep(heldMs);
         if (client.number === 2) return yield* keepPutting(client, 'a', 500);
-        const lease = yield* hold(client, 'held', ttlSeconds);
+        const lease = yield* putWithLease(client, 'held', ttlSeconds);
         if (lease !== null) yield* client.etcd.keepAlive(lease, ttlSeconds);
         yield* client.sleep(20_000);
       },
-      *nemesis(story) {
-        yield* story.sleep(heldMs + 500);
-        const leader = story.leader();
-        story.stallDisk(leader);
-        yield* story.sleep(6000);
-        story.releaseDisk(leader);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(heldMs + 500);
+        const leader = nemesis.leader();
+        nemesis.stallDisk(leader);
+        yield* nemesis.sleep(6000);
+        nemesis.releaseDisk(leader);
       },
-      check: judgeLeases,
+      check: checkLeaseHolders,
       sometimes: [
-        { goal: 'another member led', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
+        { goal: 'another member became the leader', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
       ],
     },
     seed: '1',
@@ -74,29 +77,29 @@ function* grantAndRenew(client: WorkloadClient): Script {
   }
 }
 
-const renewsBeforeApply: PlantedBug = {
+const renewsBeforeApply: InjectedBug = {
   id: 'renews-before-apply',
   code: 'L2',
   source: 'etcd #13932',
   versions: 'etcd 3.4 up to 3.4.19, 3.5 up to 3.5.2',
-  title: 'A lease that was just granted is not found',
+  title: 'A newly granted lease is not found',
   cause:
-    'A renewal is answered by the leader out of its own state. The leader can lag behind its own log: entries are committed and on their way to the others while it has not applied them. A client that was granted a lease by a faster member, and renewed it at once, was told that there is no such lease. The right code waits until everything is applied that was committed when the renewal came.',
-  guarantee: 'A lease does not end before its time to live has passed since it was granted (etcd Lease API).',
+    'The leader serves a renewal from its own state, which can lag behind its log: followers may apply a committed entry before the leader does. A client that got a lease from a faster member and renewed it immediately received “lease not found”. The fix waits until the leader has applied everything that was committed when the renewal arrived.',
+  guarantee: 'A lease does not expire until its TTL has passed since the grant (etcd Lease API).',
   check: 'lease/no-early-expiry',
   missed:
-    'The lease is there, and the next look finds it. But a client that is told “not found” gives up what it held, and whoever reads only the state sees nothing.',
-  lesson: 'To lead is to know the log, not to have applied it.',
+    'The lease exists and the next request finds it, so the state looks correct. But a client that receives “not found” gives up what it held.',
+  lesson: 'The leader has every committed entry, but may not have applied them all.',
   script: {
     schedule: [
-      'The leader’s disk becomes slow, a third of a second for each sync; and it applies one entry between two of them.',
-      'At each member a client writes, and another one is granted leases and renews each at once.',
-      'The others have applied the grant; the leader, who answers for the renewal, must wait until it has, too.',
+      'The leader’s disk slows to about 300 ms per sync, and the leader applies one entry per sync.',
+      'On each member, one client writes while another is granted leases and renews each immediately.',
+      'The followers apply the grant first. The leader must apply it too before it serves the renewal.',
     ],
     scenario: {
       name: 'bug-renews-before-apply',
       description:
-        'A leader applies more slowly than it commits, and clients renew what they were just granted.',
+        'The leader applies entries more slowly than it commits them, and clients renew leases right after the grant.',
       machines: {
         etcd: etcd({
           members,
@@ -111,9 +114,9 @@ const renewsBeforeApply: PlantedBug = {
         if (client.number <= members) yield* keepPutting(client, `busy${client.number}`, 1);
         else yield* grantAndRenew(client);
       },
-      *nemesis(story) {
-        yield* story.sleep(beginMs - 200);
-        story.slowDisk(story.leader(), { syncMinMs: 300, syncMeanMs: 10 });
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(beginMs - 200);
+        nemesis.slowDisk(nemesis.leader(), { syncMinMs: 300, syncMeanMs: 10 });
       },
       sometimes: [],
     },
@@ -125,36 +128,36 @@ const renewsBeforeApply: PlantedBug = {
 const grantedMs = 2500;
 const endsMs = grantedMs + ttlSeconds * 1000;
 
-const renewsDeadLease: PlantedBug = {
+const renewsDeadLease: InjectedBug = {
   id: 'renews-dead-lease',
   code: 'L3',
   source: 'etcd #20616',
   versions: 'etcd 3.4, 3.5, and 3.6 up to 3.6.4',
   title: 'A lease that is being revoked is renewed with success',
   cause:
-    'If a checkpoint of a lease’s remaining time is in the log, a renewal first writes another one that clears it, and goes on when that is applied. In between the lease can expire, and the leader’s own revoke stands in the log right behind. The renewal went on with the lease it had looked up at the beginning, started its time anew, and told its client a full time to live; then the revoke was applied. The right code looks the lease up again and checks its time again.',
+    'If a lease has a checkpoint of its remaining TTL, a renewal first proposes a checkpoint that clears it, and waits for that to be applied. Meanwhile the lease can expire, and the leader’s revoke follows directly in the log. The renewal continued with the lease that it had looked up earlier and returned a full TTL. Then the revoke was applied. The fix looks the lease up again and rechecks its expiry.',
   guarantee:
-    'After a renewal that was answered with a time to live the lease exists for that time (etcd Lease API).',
+    'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
-    'Members agree, and the lease did expire. What is wrong is one answer: its client holds a lock by a lease that is gone.',
-  lesson: 'After every wait, whatever was looked up before it is only a memory.',
+    'The members agree, and the lease really did expire. Only one response is wrong, but its client now relies on a lease that is gone.',
+  lesson: 'After any wait, revalidate what you read before it.',
   script: {
     schedule: [
-      'A client holds a lease of four seconds; leaders write what is left of it into the log every second.',
-      'Nothing is committed for a while around its end: what the followers acknowledge is held back.',
-      'Just before the end the client renews the lease; just after it the leader proposes the revoke.',
+      'A client holds a 4 s lease. The leader checkpoints the remaining TTL every second.',
+      'Around the expiry time, the followers’ acknowledgements are delayed, so nothing commits.',
+      'The client renews the lease just before it expires. The leader proposes the revoke just after.',
       'Both are committed, one after the other. The renewal must not succeed.',
     ],
     scenario: {
       name: 'bug-renews-dead-lease',
-      description: 'A lease expires while a renewal of it waits for the log.',
+      description: 'A lease expires while its renewal waits for a commit.',
       machines: { etcd: etcd({ members: 3, leaseCheckpoints: true, leaseCheckpointMs: 1000 }) },
       clients: 1,
       durationMs: 8000,
       *workload(client) {
         yield* client.sleep(grantedMs);
-        const lease = yield* hold(client, 'held', ttlSeconds);
+        const lease = yield* putWithLease(client, 'held', ttlSeconds);
         const nowMs = Math.floor((yield* client.etcd.now()) / 1_000_000);
         yield* client.sleep(endsMs - 150 - nowMs);
         if (lease === null) return;
@@ -162,13 +165,13 @@ const renewsDeadLease: PlantedBug = {
         yield* client.sleep(200);
         yield* client.etcd.leaseKeepAlive(lease);
       },
-      *nemesis(story) {
-        yield* story.sleep(endsMs - 200);
-        const leader = story.leader();
-        const followers = story.others(leader);
-        story.hold(followers, [leader], ['MsgAppResp']);
-        yield* story.sleep(800);
-        story.release(followers, [leader]);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(endsMs - 200);
+        const leader = nemesis.leader();
+        const followers = nemesis.others(leader);
+        nemesis.hold(followers, [leader], ['MsgAppResp']);
+        yield* nemesis.sleep(800);
+        nemesis.release(followers, [leader]);
       },
       sometimes: [],
     },
@@ -179,45 +182,45 @@ const renewsDeadLease: PlantedBug = {
 
 const unrenewedTtlSeconds = 15;
 
-const checkpointsEnd: PlantedBug = {
+const checkpointsEnd: InjectedBug = {
   id: 'checkpoints-end',
   code: 'L4',
   source: 'etcd #13508',
   versions: 'etcd 3.4 up to 3.4.19, 3.5 up to 3.5.1',
-  title: 'A lease never ends while leaders change',
+  title: 'A lease never expires while the leader keeps changing',
   cause:
-    'A new leader does not know when a lease was renewed last, and gives it its full time again. So that this can’t go on for ever, leaders write the time that is left into the log every so often. They were told to when a lease was granted, and after each such checkpoint; a leader that took over existing leases never was. After the first change of the leader no checkpoints came any more, and each further change set the lease back to the same remaining time.',
+    'A new leader does not know when a lease was last renewed, so it resets the lease to its full TTL. To bound this, leaders periodically checkpoint the remaining TTL in the log. A checkpoint was scheduled on grant and after each checkpoint, but not when a new leader took over existing leases. Checkpoints therefore stopped after the first leader change, and each further change reset the lease to the same remaining TTL.',
   guarantee:
-    'With checkpoints, a lease that nobody renews ends, however often the leader changes: each change costs at most a checkpoint interval and an election (etcd, lease checkpoints).',
+    'With checkpoints, a lease that is not renewed expires however often the leader changes. Each change adds at most one checkpoint interval and one election (etcd, lease checkpoints).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'Without a bound on how long a lease may last nothing is ever wrong: it exists, and it would end if the leader stayed.',
-  lesson: 'What has to be done again and again must be taken up again by whoever takes over.',
+    'Without an upper bound on the lease’s lifetime, nothing looks wrong: the lease would expire if the leader stayed.',
+  lesson: 'A new leader must restart its predecessor’s periodic tasks.',
   script: {
     schedule: [
-      'A client holds a lease and does not renew it; leaders write what is left of it into the log every second.',
-      'The leader hands over every six seconds.',
-      'Each hand-over costs at most a checkpoint’s interval and an election: the lease must end.',
+      'A client holds a lease and does not renew it. The leader checkpoints the remaining TTL every second.',
+      'Leadership is transferred every six seconds.',
+      'The lease must expire, because each transfer adds at most one checkpoint interval and one election.',
     ],
     scenario: {
       name: 'bug-checkpoints-end',
-      description: 'Nobody renews a lease, and the leader changes again and again.',
+      description: 'A lease is never renewed, and the leader changes repeatedly.',
       machines: { etcd: etcd({ members: 3, leaseCheckpoints: true, leaseCheckpointMs: 1000 }) },
       clients: 1,
-      durationMs: heldMs + outlivedMs(unrenewedTtlSeconds) + 500,
+      durationMs: heldMs + leaseLifetimeMsMax(unrenewedTtlSeconds) + 500,
       *workload(client) {
         yield* client.sleep(heldMs);
-        yield* letOneEnd(client, 'held', unrenewedTtlSeconds);
+        yield* expireOneLease(client, 'held', unrenewedTtlSeconds);
       },
-      *nemesis(story) {
-        yield* story.sleep(heldMs);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(heldMs);
         for (;;) {
-          yield* story.sleep(handOverMs);
-          const leader = story.leader();
-          yield* story.admin('moveLeader', story.others(leader)[0] ?? 0, leader);
+          yield* nemesis.sleep(handOverMs);
+          const leader = nemesis.leader();
+          yield* nemesis.admin('moveLeader', nemesis.others(leader)[0] ?? 0, leader);
         }
       },
-      check: judgeHandOvers,
+      check: checkLeaseLifetimes,
       sometimes: [],
     },
     seed: '1',
@@ -225,24 +228,24 @@ const checkpointsEnd: PlantedBug = {
   },
 };
 
-const revokesInMapOrder: PlantedBug = {
+const revokesInMapOrder: InjectedBug = {
   id: 'revokes-in-map-order',
   code: 'L5',
   source: 'etcd #6559',
   versions: 'etcd 3.0',
   title: 'Members delete a lease’s keys in different orders',
   cause:
-    'When a lease ends, its keys are deleted in one transaction: one revision, and a number within it for each delete, in the order in which they are done. The keys were taken out of a map as they came, which differs from member to member; here it is the order in which each member learnt of the keys, which a restart changes to the order of the keys. So the same delete is stored under different numbers.',
+    'Revoking a lease deletes its keys in one transaction: one revision, with a sub-revision for each delete in order. The keys were read in map iteration order, which differs between members, so the same delete was stored under different sub-revisions. The injected bug uses the order in which the member saw the keys, which a restart changes to sorted order.',
   guarantee: 'Members that applied the same entries store the same revisions (etcd: equal HashKV).',
   check: 'etcd/convergence',
   missed:
-    'Every read at every revision gives the same on all members. The difference shows when hashes are compared, when a watch moves from one member to another, or when a snapshot mixes the histories.',
-  lesson: 'No order may reach the state that the log does not decide.',
+    'Reads return the same on all members at every revision. The difference shows only when hashes are compared, a watch moves to another member, or a snapshot mixes the histories.',
+  lesson: 'Any order that affects replicated state must be determined by the log.',
   script: {
     schedule: [
       'A client attaches the keys b and a, in this order, to a lease.',
-      'A follower is restarted: it learns of the keys again, in the order in which they are stored.',
-      'The client revokes the lease: every member must store the same deletes under the same numbers.',
+      'A follower restarts and reloads the keys in sorted order.',
+      'The client revokes the lease. Every member must store the deletes under the same sub-revisions.',
     ],
     scenario: {
       name: 'bug-revokes-in-map-order',
@@ -260,10 +263,10 @@ const revokesInMapOrder: PlantedBug = {
         yield* client.sleep(1500);
         yield* etcd.leaseRevoke(lease);
       },
-      *nemesis(story) {
-        yield* story.sleep(heldMs + 500);
-        const [follower = 0] = story.followers().filter((member) => member !== 1);
-        yield* story.bounce(follower, 200);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(heldMs + 500);
+        const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
+        yield* nemesis.bounce(follower, 200);
       },
       sometimes: [],
     },
@@ -275,43 +278,43 @@ const revokesInMapOrder: PlantedBug = {
 const leases = 6;
 const batchTtlSeconds = 2;
 
-const revokesLastOfBatch: PlantedBug = {
+const revokesLastOfBatch: InjectedBug = {
   id: 'revokes-last-of-batch',
   code: 'L6',
   source: 'etcd #14087',
   versions: 'etcd 3.4 up to 3.4.18, 3.5 up to 3.5.4',
-  title: 'A batch of expired leases revokes one of them, many times',
+  title: 'Only the last lease in an expired batch is revoked',
   cause:
-    'Leases that expire together are handed over as a batch, and a task for each proposes its revoke. The tasks shared the batch’s variable instead of having the lease’s number each: when they came to run, it named the last lease of the batch, so that one was revoked again and again and the others not at all. They came back with the next batch some seconds later, to lose all but one of them again.',
-  guarantee: 'A lease that nobody renews ends within its time to live and a short grace (etcd Lease API).',
+    'Leases that expire together are processed as a batch, with one goroutine per lease to propose its revoke. The goroutines shared the loop variable. When they ran, it referred to the last lease, so that lease was revoked repeatedly and the others not at all. The others reappeared in the next batch a few seconds later, where again only one was revoked.',
+  guarantee: 'A lease that is not renewed expires within its TTL plus a short grace period (etcd Lease API).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'One lease at a time ends as it should, and every lease ends some day. The revokes of leases that are gone fail without a word.',
-  lesson: 'What runs later must carry what it needs, not point to where it was.',
+    'A single lease expires on time, and every lease expires eventually. The duplicate revokes fail silently.',
+  lesson: 'Pass a deferred task the value that it needs, not a shared loop variable.',
   script: {
     schedule: [
-      'A client holds six keys by leases of two seconds, granted within a tenth of a second, and renews none.',
-      'They are noticed to have expired all at once.',
-      'The first of them must go as soon as the last.',
+      'A client attaches six keys to six 2 s leases, granted within 100 ms, and renews none.',
+      'The leader finds them expired in the same scan.',
+      'The first lease must be revoked as promptly as the last.',
     ],
     scenario: {
       name: 'bug-revokes-last-of-batch',
-      description: 'Some leases expire together.',
+      description: 'Several leases expire together.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 15_000,
       *workload(client) {
         const { etcd } = client;
-        yield* surelyPut(client, 'ready');
+        yield* putUntilOk(client, 'ready');
         for (let i = 1; i <= leases; i++) {
           const granted = yield* etcd.leaseGrant(batchTtlSeconds);
           if (granted.status === 'ok')
             yield* etcd.put(bytes(`held${i}`), bytes('x'), { lease: granted.response.ID });
         }
-        yield* letGo(client, 'held1', batchTtlSeconds);
+        yield* awaitExpiry(client, 'held1', batchTtlSeconds);
       },
-      nemesis: nothing,
-      check: judgeLeases,
+      nemesis: noFaults,
+      check: checkLeaseHolders,
       sometimes: [],
     },
     seed: '1',
@@ -319,7 +322,7 @@ const revokesLastOfBatch: PlantedBug = {
   },
 };
 
-export const leaseBugs: readonly PlantedBug[] = [
+export const leaseBugs: readonly InjectedBug[] = [
   deposedLeaderRevokes,
   renewsBeforeApply,
   renewsDeadLease,

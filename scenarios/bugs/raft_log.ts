@@ -1,56 +1,57 @@
-/** Bugs of raft’s log: what counts as committed or saved, and is not. */
+/** Injected bugs in the Raft log: an entry is wrongly treated as committed or durable. */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { PlantedBug } from './planted_bug.ts';
+import type { InjectedBug } from './injected_bug.ts';
 import { oneRegister } from './steps.ts';
 
-const commitEarlierTerm: PlantedBug = {
+const commitEarlierTerm: InjectedBug = {
   id: 'commit-earlier-term',
   code: 'R1',
   source: 'Raft paper, figure 8',
-  versions: 'a mistake of implementations; etcd never had it',
-  title: 'Commits what an earlier leader left',
+  versions: 'a common implementation bug; etcd never had it',
+  title: 'A leader commits an earlier term’s entry by counting replicas',
   cause:
-    'A leader counts on how many members an entry stands and commits it by that alone, whatever the entry’s term. An entry of an earlier term can be on a majority and still lose: a member whose last entry is of a higher term, though its log is shorter, may be elected by the others and overwrite it. Only an entry of the leader’s own term rules such a candidate out, and commits everything before it on the way.',
+    'The leader commits an entry once a majority stores it, whatever the entry’s term. But an entry from an earlier term can be on a majority and still be lost: a member whose last entry has a higher term can win an election and overwrite it. Only replicating an entry from the leader’s own term rules out such a candidate, and that commits all earlier entries too.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft paper 5.4.2).',
   check: 'raft/leader-completeness',
   missed:
-    'Each member is consistent by itself, and most elections do not show it: it takes three leaders in a row.',
-  lesson: 'Copies on a majority commit an entry only in the term of the leader that counts them.',
+    'Each member is internally consistent, and the bug needs three successive leaders to show.',
+  lesson: 'Count replicas only for entries from the current term.',
   script: {
     schedule: [
-      'The leader’s entries reach one friend; then both are cut off from the other three.',
-      'Those elect a leader whose entries reach nobody.',
-      'The cut heals but for that leader; the first one, or its friend, leads again and sends on what is of its earlier term.',
-      'As soon as that stands on three members and counts as committed, both are cut off, and the second leader is back: its last entry is of a higher term.',
+      'The leader’s entries reach one follower. Then both are partitioned from the other three members.',
+      'Those three elect a second leader, whose entries reach no other member.',
+      'The partition heals, except for the second leader. The first leader or its follower is elected and replicates the entries from the earlier term.',
+      'As soon as three members store them and they count as committed, those two are partitioned again. The second leader returns, and its last entry has a higher term.',
     ],
     scenario: {
       name: 'bug-commit-earlier-term',
       description:
-        'Figure 8 of the Raft paper: a leader’s last entries reach one other member; others elect a leader that reaches nobody; then the first goes on.',
+        'Figure 8 of the Raft paper: a leader’s last entries reach one follower, a second leader replicates nothing, then the first leader returns.',
       machines: { etcd: etcd({ members: 5, messageBytesMax: 1 }) },
       clients: 5,
       durationMs: 14_000,
-      // Slow enough that a cut comes between an acknowledgement and what it brings about; one entry at a time.
+      // Links are slow enough for a partition to start between an acknowledgement and its effect. Each append
+      // carries one entry.
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
       workload: oneRegister(5, 400),
-      *nemesis(story) {
-        const first = yield* story.untilLeader();
-        const [friend = 1, ...far] = story.followers();
-        yield* story.sleep(2000);
-        // The first leader's entries get to its friend only, and those of whoever comes after it to nobody.
-        story.cutOneWay([first, ...far], far, ['MsgApp']);
-        yield* story.sleep(300);
-        story.partition([first, friend], far);
-        const second = yield* story.untilLeader(5000, first);
-        yield* story.sleep(300);
-        story.heal();
-        story.isolate(second);
-        const third = yield* story.untilLeader(6000, second);
-        const before = story.commitIndex(third);
-        yield* story.until(() => story.commitIndex(third) > before, 3000);
-        story.heal();
-        story.partition([first, friend], far);
+      *nemesis(nemesis) {
+        const first = yield* nemesis.untilLeader();
+        const [ally = 1, ...far] = nemesis.followers();
+        yield* nemesis.sleep(2000);
+        // The first leader's entries reach only `ally`. The next leader's entries reach no other member.
+        nemesis.partitionOneWay([first, ...far], far, ['MsgApp']);
+        yield* nemesis.sleep(300);
+        nemesis.partition([first, ally], far);
+        const second = yield* nemesis.untilLeader(5000, first);
+        yield* nemesis.sleep(300);
+        nemesis.heal();
+        nemesis.isolate(second);
+        const third = yield* nemesis.untilLeader(6000, second);
+        const before = nemesis.commitIndex(third);
+        yield* nemesis.until(() => nemesis.commitIndex(third) > before, 3000);
+        nemesis.heal();
+        nemesis.partition([first, ally], far);
       },
       sometimes: [],
     },
@@ -59,24 +60,24 @@ const commitEarlierTerm: PlantedBug = {
   },
 };
 
-const respondBeforeFsync: PlantedBug = {
+const respondBeforeFsync: InjectedBug = {
   id: 'respond-before-fsync',
   code: 'R2',
   source: 'raft: thesis 3.8, etcd #14370',
-  versions: 'raft libraries of every age; etcd up to 3.5.4 in a cluster of one',
-  title: 'Answers before the disk has the data',
+  versions: 'many Raft libraries; etcd up to 3.5.4 in a single-member cluster',
+  title: 'A member responds before fsync',
   cause:
-    'A member sends its votes and append acknowledgements, and counts its own, when it has written the entries and the vote, without waiting for the sync. The page cache forgets with the power. After a crash the member knows nothing of a vote it gave, and can give it to another in the same term; nor of entries that a leader counted as stored here.',
+    'A member sends votes and append acknowledgements, and counts its own, after writing to the log but before the sync completes. A power loss discards the page cache. After the crash, the member has forgotten its vote and can vote again in the same term. It has also lost entries that the leader counted as stored there.',
   guarantee:
-    'An acknowledged write survives the crash of a majority (Raft thesis 3.8: persist before answering).',
+    'An acknowledged write survives the crash of a majority (Raft thesis 3.8: persist before responding).',
   check: 'raft/commit-quorum',
   missed:
-    'Without it the cluster looks healthy: the lost entry is gone from every log, and all members agree on the shorter history.',
-  lesson: 'What leaves a member is a promise; nothing may leave before the disk has what it promises.',
+    'The cluster looks healthy: the lost entry is gone from every log, and all members agree on the shorter history.',
+  lesson: 'Sync state to disk before sending any message that depends on it.',
   script: {
     schedule: [
       'A follower’s disk becomes slow.',
-      'It loses power with acknowledged entries in its page cache, and comes back.',
+      'It loses power with acknowledged entries still in its page cache, and restarts.',
     ],
     scenario: {
       name: 'bug-respond-before-fsync',
@@ -85,12 +86,12 @@ const respondBeforeFsync: PlantedBug = {
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        const [follower = 1] = story.followers();
-        story.slowDisk(follower, { syncMinMs: 100, syncMeanMs: 100 });
-        yield* story.sleep(300);
-        yield* story.bounce(follower, 200, 'drop');
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        const [follower = 1] = nemesis.followers();
+        nemesis.slowDisk(follower, { syncMinMs: 100, syncMeanMs: 100 });
+        yield* nemesis.sleep(300);
+        yield* nemesis.bounce(follower, 200, 'drop');
       },
       sometimes: [],
     },
@@ -99,37 +100,37 @@ const respondBeforeFsync: PlantedBug = {
   },
 };
 
-const selfCountedAtAppend: PlantedBug = {
+const selfCountedAtAppend: InjectedBug = {
   id: 'self-counted-at-append',
   code: 'B2',
   source: 'etcd #14370',
   versions: 'etcd up to 3.5.4',
-  title: 'The leader counts itself before its disk has the entry',
+  title: 'The leader counts its own copy before it is durable',
   cause:
-    'When a leader appends a proposal to its log in memory it notes at once that it holds the entry itself. In a cluster of one that is the whole quorum: the entry is committed before it is written, the state machine gets it in the same step, and the client hears of success. If the process ends before the log is saved, the write was never anywhere.',
-  guarantee: 'What a client was told to be written is still there after a restart (etcd API, Durability).',
+    'The leader counts its own copy of an entry as soon as it appends the entry in memory. In a single-member cluster that is a quorum, so the entry is committed, applied and acknowledged before it is written. If the process crashes before it saves the log, the write is lost.',
+  guarantee: 'An acknowledged write survives a restart (etcd API, Durability).',
   check: 'raft/commit-quorum',
   missed:
-    'The member comes back with a log that is whole and a state that agrees with it; only the client remembers.',
-  lesson: 'A leader is one more member whose disk has to answer, above all when it is the only one.',
+    'The member restarts with an intact log and a matching state. Only the client knows about the write.',
+  lesson: 'The leader must wait for its own disk like any other member, especially when it is the only one.',
   script: {
     schedule: [
-      'The only member ends just before it saves a write that its client is told of.',
-      'It starts again.',
+      'The only member crashes just before it saves a write that it has acknowledged.',
+      'It restarts.',
     ],
     scenario: {
       name: 'bug-self-counted-at-append',
-      description: 'The only member loses power just before it saves a write to its log, and starts again.',
+      description: 'The only member loses power just before it saves a write to its log, and restarts.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       workload: oneRegister(1),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        yield* story.sleep(200);
-        story.failpoint(1, 'raftBeforeSave');
-        yield* story.until(() => !story.isUp(1), 1000);
-        story.restart(1);
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        yield* nemesis.sleep(200);
+        nemesis.failpoint(1, 'raftBeforeSave');
+        yield* nemesis.until(() => !nemesis.isUp(1), 1000);
+        nemesis.restart(1);
       },
       sometimes: [],
     },
@@ -138,40 +139,40 @@ const selfCountedAtAppend: PlantedBug = {
   },
 };
 
-const hardstateBeforeSnapshotRecord: PlantedBug = {
+const hardstateBeforeSnapshotRecord: InjectedBug = {
   id: 'hardstate-before-snapshot-record',
   code: 'B14',
   source: 'etcd #10219',
   versions: 'etcd up to 3.3.10, under one order of writes',
-  title: 'The log says how far it is committed before it says where it starts',
+  title: 'The hard state is written before the snapshot record',
   cause:
-    'A member that was sent a snapshot writes two things into its log: a record that the log now starts behind the snapshot, and a hard state whose commit index lies at the snapshot. Written in the wrong order, a crash between them leaves a commit index beyond everything that the log holds, since the snapshot without its record does not count. The member can’t start any more; and a log that is read strictly, as here, is refused for that order alone.',
+    'A member that receives a snapshot writes two WAL records: a snapshot record, and a hard state whose commit index is the snapshot’s index. If the hard state comes first, a crash between the two leaves a commit index beyond the end of the log, because a snapshot without its record is ignored. The member then cannot start. detcd’s strict WAL reader rejects that order even when both records are present.',
   guarantee:
-    'Whatever moment the power fails in, what is on the disk is a state that the member can start from (Raft thesis 3.8).',
+    'After a power loss at any point, the member can start from what is on disk (Raft thesis 3.8).',
   check: 'storage/healthy-disk',
-  missed: 'The cluster goes on with the others; the member is one restart loop that nobody looks into.',
-  lesson: 'Write first what later writes refer to: every prefix of what is written must make sense.',
+  missed: 'The cluster continues with the other members, so the one in a restart loop is easy to overlook.',
+  lesson: 'Write a record before anything that refers to it, so that every prefix of the log is valid.',
   script: {
     schedule: [
-      'A follower is cut off until it needs a snapshot.',
-      'The cut heals; the follower gets the snapshot, loses power later, and can’t read its log.',
+      'A follower is partitioned until it needs a snapshot.',
+      'The partition heals. The follower receives the snapshot, later loses power, and cannot read its log.',
     ],
     scenario: {
       name: 'bug-hardstate-before-snapshot-record',
-      description: 'A follower that was cut off is sent a snapshot, loses power, and reads its log again.',
+      description: 'A partitioned follower receives a snapshot, loses power, and rereads its log.',
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 6,
       durationMs: 5000,
       workload: oneRegister(3),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        const [follower = 1] = story.followers();
-        yield* story.sleep(500);
-        story.isolate(follower);
-        yield* story.sleep(600);
-        story.heal();
-        yield* story.sleep(500);
-        yield* story.bounce(follower, 50, 'drop');
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        const [follower = 1] = nemesis.followers();
+        yield* nemesis.sleep(500);
+        nemesis.isolate(follower);
+        yield* nemesis.sleep(600);
+        nemesis.heal();
+        yield* nemesis.sleep(500);
+        yield* nemesis.bounce(follower, 50, 'drop');
       },
       sometimes: [],
     },
@@ -180,37 +181,37 @@ const hardstateBeforeSnapshotRecord: PlantedBug = {
   },
 };
 
-const pageCountsAsAll: PlantedBug = {
+const pageCountsAsAll: InjectedBug = {
   id: 'page-counts-as-all',
   code: 'R12',
   source: 'raft: pages of committed entries (etcd, 2018)',
   versions: 'etcd’s raft between two changes of 2018, before 3.4',
-  title: 'The first page of committed entries passes for all of them',
+  title: 'Only the first page of committed entries is applied',
   cause:
-    'Committed entries are handed to the state machine in pages of limited size. When a page has been handed out, raft notes how far it got by the commit index and not by the last entry of the page. What lies between is neither handed out again nor missed by raft: it counts as applied.',
+    'Raft passes committed entries to the state machine in pages of limited size. With this bug, it advances the applied index to the commit index instead of to the last entry of the page. The entries in between count as applied and are never delivered.',
   guarantee:
     'Every member applies every committed entry, in the order of the log (Raft paper, State Machine Safety).',
   check: 'etcd/no-panic',
   missed:
-    'The applier here insists on every index; one that takes what it is given has a hole in its state, and only a comparison of the members’ data would tell.',
-  lesson: 'Note what was done, not what was to be done.',
+    'This applier asserts that indexes are consecutive. One that does not would have a gap in its state, visible only by comparing the members’ data.',
+  lesson: 'Record the progress that was made, not the progress that was planned.',
   script: {
     schedule: [
       'A follower loses power.',
-      'When it is back it has more committed entries to apply than fit into one page.',
+      'After the restart it has more committed entries to apply than fit in one page.',
     ],
     scenario: {
       name: 'bug-page-counts-as-all',
-      description: 'A follower loses power and has more to apply, when it is back, than one page holds.',
+      description: 'A follower restarts with more entries to apply than fit in one page.',
       machines: { etcd: etcd({ members: 3, messageBytesMax: 1000 }) },
       clients: 3,
       durationMs: 3000,
       workload: oneRegister(3),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        const [follower = 1] = story.followers();
-        yield* story.sleep(500);
-        yield* story.bounce(follower, 50, 'drop');
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        const [follower = 1] = nemesis.followers();
+        yield* nemesis.sleep(500);
+        yield* nemesis.bounce(follower, 50, 'drop');
       },
       sometimes: [],
     },
@@ -219,38 +220,38 @@ const pageCountsAsAll: PlantedBug = {
   },
 };
 
-const heartbeatCommitUnclipped: PlantedBug = {
+const heartbeatCommitUnclipped: InjectedBug = {
   id: 'heartbeat-commit-unclipped',
   code: 'R14',
   source: 'raft: heartbeats (Raft paper 5.3)',
-  versions: 'a mistake of implementations; the first drafts of etcd’s raft',
-  title: 'A heartbeat carries a commit index that its receiver can’t have',
+  versions: 'a common implementation bug; the first drafts of etcd’s raft',
+  title: 'A heartbeat carries a commit index beyond the follower’s match index',
   cause:
-    'An append says after which entry it belongs, so its receiver knows that the logs match up to there before it believes the commit index. A heartbeat says nothing of the kind. Unless the leader clips the commit index to what the follower is known to hold, a follower that lags, or whose log has another leader’s tail, takes entries for committed that it does not have or that are not the committed ones.',
+    'An append names the preceding entry, so the follower knows that the logs match before it accepts the commit index. A heartbeat has no such check, so the leader must clamp the commit index to the follower’s match index. Otherwise a lagging follower, or one with another leader’s uncommitted tail, commits entries that it lacks or that are wrong.',
   guarantee: 'No two members apply different entries at one index (Raft paper, State Machine Safety).',
   check: 'etcd/no-panic',
   missed:
-    'With logs that match, heartbeats are harmless; the wrong commit index is in the one message that no comparison precedes.',
-  lesson: 'A commit index means something only together with a log that is known to match.',
+    'Heartbeats are harmless as long as the logs match.',
+  lesson: 'A commit index is valid only for a log that is known to match the leader’s.',
   script: {
     schedule: [
-      'A follower does not hear the leader for a moment, while the others write.',
-      'The cut heals, and a heartbeat comes before the entries.',
+      'A follower briefly receives nothing from the leader while writes continue.',
+      'The partition heals, and a heartbeat arrives before the missing entries.',
     ],
     scenario: {
       name: 'bug-heartbeat-commit-unclipped',
-      description: 'A follower is cut off for a moment while the others write, and hears a heartbeat first.',
+      description: 'A follower is briefly partitioned while writes continue, then receives a heartbeat first.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
-      *nemesis(story) {
-        const leader = yield* story.untilLeader();
-        const [follower = 1] = story.followers();
-        yield* story.sleep(100);
-        story.cutOneWay([leader], [follower]);
-        yield* story.sleep(300);
-        story.heal();
+      *nemesis(nemesis) {
+        const leader = yield* nemesis.untilLeader();
+        const [follower = 1] = nemesis.followers();
+        yield* nemesis.sleep(100);
+        nemesis.partitionOneWay([leader], [follower]);
+        yield* nemesis.sleep(300);
+        nemesis.heal();
       },
       sometimes: [],
     },
@@ -259,46 +260,46 @@ const heartbeatCommitUnclipped: PlantedBug = {
   },
 };
 
-const snapshotLeftByAckOnly: PlantedBug = {
+const snapshotLeftByAckOnly: InjectedBug = {
   id: 'snapshot-left-by-ack-only',
   code: 'R11',
   source: 'raft: leaving StateSnapshot',
   versions: 'etcd’s raft before 3.6, with transports that lose what follows a snapshot',
-  title: 'Only the acknowledgement of the very snapshot ends the wait for it',
+  title: 'A lost snapshot acknowledgement blocks replication forever',
   cause:
-    'While a follower is sent a snapshot, the leader sends it nothing else. With this bug the leader goes on waiting until the follower acknowledges the snapshot’s index: neither the report that the snapshot has arrived nor an acknowledgement from which the log could go on ends the wait. If that one acknowledgement is lost, nothing will ever make the follower send another.',
-  guarantee: 'A follower that is up and connected catches up (Raft paper 5.3: the leader retries for ever).',
+    'While the leader sends a snapshot to a follower, it sends that follower no entries. With this bug, the leader waits until the follower acknowledges the snapshot’s index. It ignores both the transport’s report that the snapshot arrived and other acknowledgements from which replication could resume. If that one acknowledgement is lost, the follower never sends another.',
+  guarantee: 'A follower that is up and connected catches up (Raft paper 5.3: the leader retries indefinitely).',
   check: 'etcd/liveness',
   missed:
-    'A quorum goes on without the follower, every request is answered; it merely never gets another entry, until the leader changes.',
-  lesson: 'A wait for one message is a deadlock in a network that may lose it.',
+    'A quorum serves every request without the follower, which gets no more entries until the leader changes.',
+  lesson: 'On a lossy network, waiting for one specific message is a deadlock.',
   script: {
     schedule: [
-      'A follower does not hear the leader until its next entries are compacted away.',
-      'The cut heals; the snapshot is kept back for a moment, until the follower’s acknowledgements are lost.',
-      'The snapshot arrives, and what the follower says of it is lost.',
-      'All is mended; the follower never gets another entry.',
+      'A follower receives nothing from the leader until the entries it needs are compacted.',
+      'The partition heals. The snapshot is delayed until the network starts dropping the follower’s acknowledgements.',
+      'The snapshot arrives, and its acknowledgement is lost.',
+      'The network heals, but the follower never gets another entry.',
     ],
     scenario: {
       name: 'bug-snapshot-left-by-ack-only',
-      description: 'A follower that was cut off is sent a snapshot, and what it says when it has it is lost.',
+      description: 'A partitioned follower receives a snapshot, and its acknowledgement is lost.',
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 3,
       durationMs: 6000,
       workload: oneRegister(3),
-      *nemesis(story) {
-        const leader = yield* story.untilLeader();
-        const [follower = 1] = story.followers();
-        yield* story.sleep(500);
-        story.cutOneWay([leader], [follower]);
-        yield* story.sleep(700);
-        story.heal();
-        story.hold([leader], [follower], ['MsgSnap']);
-        yield* story.sleep(300);
-        story.cutOneWay([follower], [leader], ['MsgAppResp']);
-        story.release([leader], [follower]);
-        yield* story.sleep(300);
-        story.heal();
+      *nemesis(nemesis) {
+        const leader = yield* nemesis.untilLeader();
+        const [follower = 1] = nemesis.followers();
+        yield* nemesis.sleep(500);
+        nemesis.partitionOneWay([leader], [follower]);
+        yield* nemesis.sleep(700);
+        nemesis.heal();
+        nemesis.hold([leader], [follower], ['MsgSnap']);
+        yield* nemesis.sleep(300);
+        nemesis.partitionOneWay([follower], [leader], ['MsgAppResp']);
+        nemesis.release([leader], [follower]);
+        yield* nemesis.sleep(300);
+        nemesis.heal();
       },
       sometimes: [],
     },
@@ -307,7 +308,7 @@ const snapshotLeftByAckOnly: PlantedBug = {
   },
 };
 
-export const raftLogBugs: readonly PlantedBug[] = [
+export const raftLogBugs: readonly InjectedBug[] = [
   commitEarlierTerm,
   respondBeforeFsync,
   selfCountedAtAppend,

@@ -1,38 +1,38 @@
-/** Bugs of reads that rest on raft, and of locks that rest on reads: answers from the past. */
+/** Injected bugs that cause stale reads, in Raft's read paths and in the lock recipe built on them. */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { judgeLock, lockWorkload } from '../workloads/recipes_lock.ts';
-import type { PlantedBug } from './planted_bug.ts';
+import { checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
+import type { InjectedBug } from './injected_bug.ts';
 import { key, oneRegister } from './steps.ts';
 
-const localReads: PlantedBug = {
+const localReads: InjectedBug = {
   id: 'local-reads',
   code: 'J1',
   source: 'Jepsen 2014',
   versions: 'etcd 0.4 (2014), by default',
-  title: 'Reads are answered from the member’s own state',
+  title: 'Reads are served from local state',
   cause:
-    'A member answers a read from what it has applied, without asking whether anybody leads. It may lag behind, or sit on the wrong side of a partition and not know that the others go on without it. etcd still offers such reads, but only to those who ask for them (serializable).',
+    'A member serves a read from its applied state without contacting the leader. It may be lagging, or on the minority side of a partition while the others keep writing. etcd still offers such reads, but only on request (serializable reads).',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
-  missed: 'Every member agrees in the end, and every read returns something that was once written.',
-  lesson: 'A read is a question to the cluster, not to a member.',
+  missed: 'All members converge eventually, and every read returns a value that was once written.',
+  lesson: 'A linearizable read must involve a quorum, not just one member.',
   script: {
-    schedule: ['A follower is cut off from the other members, not from its client.'],
+    schedule: ['A follower is partitioned from the other members, but not from its client.'],
     scenario: {
       name: 'bug-local-reads',
-      description: 'A follower is cut off from the others while its client reads what theirs write.',
+      description: 'A follower is partitioned from the other members while its client reads a key that other clients write.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        yield* story.sleep(500);
-        const [follower = 1] = story.followers();
-        story.isolate(follower);
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        yield* nemesis.sleep(500);
+        const [follower = 1] = nemesis.followers();
+        nemesis.isolate(follower);
       },
       sometimes: [],
     },
@@ -41,45 +41,45 @@ const localReads: PlantedBug = {
   },
 };
 
-const readBeforeCommit: PlantedBug = {
+const readBeforeCommit: InjectedBug = {
   id: 'read-before-commit',
   code: 'R4',
   source: 'etcd #7331',
   versions: 'etcd 3.1 before its release',
-  title: 'A new leader answers reads too early',
+  title: 'A new leader serves reads too early',
   cause:
-    'A new leader has every committed entry in its log, but it does not know yet how far the log is committed: its commit index may lie behind what its predecessor told clients. With this bug it confirms reads at that index before an entry of its own term is committed, so they see the state before the last acknowledged writes.',
+    'A new leader has every committed entry in its log, but its commit index may be lower than what its predecessor acknowledged. With this bug it serves reads at that index before it has committed an entry from its own term, so the reads miss the last acknowledged writes.',
   guarantee: 'A read sees every write that was acknowledged before it began (Raft thesis 6.4).',
   check: 'history/linearizability',
-  missed: 'The state machine is right on every member; only the moment of the answer is wrong.',
+  missed: 'Every state machine is correct. Only the timing of the response is wrong.',
   lesson: 'A new leader knows what is in its log, not yet how much of it is committed.',
   script: {
     schedule: [
-      'The leader is cut off just when the last write is committed, and its client told: the others have the entry, but do not know that it is.',
-      'Their acknowledgements to each other are kept back: the next leader can’t commit an entry of its own term, but is answered when it asks whether it leads.',
+      'The leader is partitioned just after it commits and acknowledges a write. The followers have the entry, but do not know that it is committed.',
+      'Their append acknowledgements are delayed. The next leader cannot commit an entry from its own term, but its heartbeats still confirm its leadership.',
     ],
     scenario: {
       name: 'bug-read-before-commit',
       description:
-        'The leader is cut off before it could tell how far the log is committed, and its successor hears no acknowledgement for a while.',
+        'The leader is partitioned before it sends its latest commit index, and its successor receives no acknowledgements for a while.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 6000,
       links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
       workload: oneRegister(1),
-      *nemesis(story) {
-        const leader = yield* story.untilLeader();
-        yield* story.sleep(1000);
-        const left = story.others(leader);
+      *nemesis(nemesis) {
+        const leader = yield* nemesis.untilLeader();
+        yield* nemesis.sleep(1000);
+        const left = nemesis.others(leader);
         const isAhead = (): boolean =>
-          left.every((member) => story.commitIndex(member) < story.commitIndex(leader));
-        yield* story.until(isAhead, 1000);
-        // What was just committed is in the others’ logs; that it is committed does not get to them.
-        story.isolate(leader);
-        story.hold(left, left, ['MsgAppResp']);
-        yield* story.untilLeader(4000, leader);
-        yield* story.sleep(500);
-        story.heal();
+          left.every((member) => nemesis.commitIndex(member) < nemesis.commitIndex(leader));
+        yield* nemesis.until(isAhead, 1000);
+        // The followers have the newly committed entry, but never receive the new commit index.
+        nemesis.isolate(leader);
+        nemesis.hold(left, left, ['MsgAppResp']);
+        yield* nemesis.untilLeader(4000, leader);
+        yield* nemesis.sleep(500);
+        nemesis.heal();
       },
       sometimes: [],
     },
@@ -88,41 +88,41 @@ const readBeforeCommit: PlantedBug = {
   },
 };
 
-/** Nobody reads between these times, in ms of the run: until then one leader, from then on two. */
+/** No client reads in this interval of simulated time. There is one leader before it and two after it. */
 const quietMs = [2150, 2700] as const;
 
-/** The second leader is there. */
+/** By this time the second leader is elected. */
 const writesFromMs = 2400;
 
-const readContextByBytes: PlantedBug = {
+const readContextByBytes: InjectedBug = {
   id: 'read-context-by-bytes',
   code: 'R3',
   source: 'etcd #20418',
   versions: 'etcd up to 3.6.2',
-  title: 'An old answer confirms a new read',
+  title: 'A stale heartbeat response confirms a new read',
   cause:
-    'A leader makes sure that it still leads by heartbeats that carry a context, and takes an answer with that context, and with it all reads that were asked before, for confirmed. With this bug the context is the bytes that the asker chose. A request that comes twice, because it was asked again or the network doubled it, waits twice under the same bytes: an answer to the heartbeats of the first time, given when the leader still was one, confirms the second, and every read that came between them.',
+    'The leader confirms its leadership with heartbeats that carry a context. A quorum of responses with that context confirms the read and all earlier ones. With this bug the context is the bytes chosen by the requester, so a retried or duplicated request is queued twice under the same context. A delayed response to the first round, sent while the leader was still valid, then confirms the second request and every read queued in between.',
   guarantee:
-    'A read is answered only when a quorum has confirmed the leader after the read began (Raft thesis 6.4).',
+    'A read is served only after a quorum has confirmed the leader since the read began (Raft thesis 6.4).',
   check: 'history/linearizability',
   missed:
-    'No log and no state is wrong anywhere, and the deposed leader steps down by itself a moment later.',
-  lesson: 'An answer must name the question it belongs to, not one that looks the same.',
+    'Every log and state machine is correct, and the deposed leader steps down shortly afterwards.',
+  lesson: 'Match a response to its request by a unique id, not by content.',
   script: {
     schedule: [
-      'One follower’s answers to heartbeats are kept back; the other one’s confirm the reads that it asks for.',
-      'Then nothing reaches the leader any more. It hands over to the first, and does not hear that it has.',
+      'One follower’s heartbeat responses are delayed. The second follower’s responses confirm its own reads.',
+      'Then no messages reach the leader. It transfers leadership to the first follower and never learns the outcome.',
       'The new leader’s clients write; the old leader’s client reads.',
-      'The last question of the second follower comes to the old leader once more, then the answers that were kept back.',
+      'The old leader receives a duplicate of the second follower’s last read request, then the delayed responses.',
     ],
     scenario: {
       name: 'bug-read-context-by-bytes',
       description:
-        'A leader that is not one any more is asked a read again, and hears an old answer to the heartbeats of the first time.',
+        'A deposed leader receives a duplicate read request, then a stale response to the original heartbeats.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 4000,
-      /** The first three read, each at a member of its own; the others write. */
+      /** Clients 1 to 3 read, each from a different member. The others write. */
       *workload(client): Script {
         const nowMs = function* () {
           return (yield* client.etcd.now()) / 1_000_000;
@@ -136,22 +136,22 @@ const readContextByBytes: PlantedBug = {
           else if (atMs < quietMs[0] || atMs > quietMs[1]) yield* client.get(key);
         }
       },
-      *nemesis(story) {
-        yield* story.sleep(2000);
-        const leader = story.leader();
-        const [asker = 1, other = 1] = story.followers();
-        // The asker's answers confirm the reads; the other's are kept.
-        story.hold([other], [leader], ['MsgHeartbeatResp']);
-        yield* story.sleep(200);
-        story.hold([asker, other], [leader]);
-        // It hands over, and does not hear that it has.
-        story.ask('moveLeader', other, leader);
-        yield* story.sleep(700);
-        story.repeat([asker], [leader], 'MsgReadIndex');
-        yield* story.sleep(5);
-        story.letThrough([other], [leader], { only: ['MsgHeartbeatResp'] });
-        yield* story.sleep(100);
-        story.heal();
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(2000);
+        const leader = nemesis.leader();
+        const [requester = 1, other = 1] = nemesis.followers();
+        // The requester's heartbeat responses confirm the reads. The other follower's responses are held.
+        nemesis.hold([other], [leader], ['MsgHeartbeatResp']);
+        yield* nemesis.sleep(200);
+        nemesis.hold([requester, other], [leader]);
+        // The leader transfers leadership and never learns that the transfer succeeded.
+        nemesis.sendAdmin('moveLeader', other, leader);
+        yield* nemesis.sleep(700);
+        nemesis.repeat([requester], [leader], 'MsgReadIndex');
+        yield* nemesis.sleep(5);
+        nemesis.letThrough([other], [leader], { only: ['MsgHeartbeatResp'] });
+        yield* nemesis.sleep(100);
+        nemesis.heal();
       },
       sometimes: [],
     },
@@ -160,36 +160,36 @@ const readContextByBytes: PlantedBug = {
   },
 };
 
-const leaseReads: PlantedBug = {
+const leaseReads: InjectedBug = {
   id: 'lease-reads',
   code: 'R5',
   source: 'Raft thesis 6.4.1; etcd raft: ReadOnlyLeaseBased',
   versions: 'an option of etcd’s raft that etcd itself does not use',
-  title: 'A leader trusts its clock when it answers reads',
+  title: 'A leader relies on its clock to serve reads',
   cause:
-    'A leader that heard from a quorum lately answers reads without asking again, since the others wait at least an election timeout before they elect another. That counts ticks on two clocks, from two beginnings: a leader whose process stands still, whose clock is slow, or who looks for its quorum only now and then, believes in a lease that is over for everybody else, and answers with what was true before its successor’s writes.',
+    'A leader that recently had contact with a quorum serves reads without another round trip, because followers wait at least an election timeout before they elect a new leader. This compares two clocks with different starting points. If the leader is paused, has a slow clock or checks its quorum only periodically, it can rely on a lease that has expired for the others, and return data from before its successor’s writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'raft/read-index',
   missed:
-    'On healthy machines it is right every time, and faster; a benchmark can’t tell it from the right one.',
-  lesson: 'A lease is a bet on clocks; a process can stand still between looking at one and answering.',
+    'On healthy machines it is always correct, and faster. A benchmark cannot detect the bug.',
+  lesson: 'A lease depends on clocks, and a process can be paused between reading the clock and responding.',
   script: {
     schedule: [
-      'The leader is cut off from the other members, not from its client; they elect another while its lease lasts.',
+      'The leader is partitioned from the other members, but not from its client. They elect a new leader while its lease is still valid.',
     ],
     scenario: {
       name: 'bug-lease-reads',
       description:
-        'The leader is cut off from the others, not from its clients; another one is elected before its lease ends.',
+        'The leader is partitioned from the other members, but not from its clients. A new leader is elected before its lease expires.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 5000,
       workload: oneRegister(3),
-      *nemesis(story) {
-        const old = yield* story.untilLeader();
-        yield* story.sleep(500);
-        story.isolate(old);
+      *nemesis(nemesis) {
+        const old = yield* nemesis.untilLeader();
+        yield* nemesis.sleep(500);
+        nemesis.isolate(old);
       },
       sometimes: [],
     },
@@ -198,34 +198,34 @@ const leaseReads: PlantedBug = {
   },
 };
 
-const leaseWithoutCheckQuorum: PlantedBug = {
+const leaseWithoutCheckQuorum: InjectedBug = {
   id: 'lease-without-check-quorum',
   code: 'R5',
   source: 'etcd raft: ReadOnlyLeaseBased requires CheckQuorum',
-  versions: 'etcd’s raft before the configuration refused it',
-  title: 'Reads by lease from a leader that never asks who still follows',
+  versions: 'etcd’s raft before it rejected this configuration',
+  title: 'Lease-based reads without CheckQuorum',
   cause:
-    'Reads by lease rest on a leader that steps down when it has not heard from a quorum for an election timeout. Without that check the lease has no end: a leader that is cut off goes on answering its clients from its own state for as long as the partition lasts, while the others elect another and go on writing.',
+    'Lease-based reads require the leader to step down after an election timeout without contact with a quorum. Without that check the lease never expires. A partitioned leader serves reads from its own state for as long as the partition lasts, while the others elect a new leader and keep writing.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
   missed:
-    'All clients of the cut-off leader get answers at once; that looks like availability, not like a fault.',
+    'The partitioned leader’s clients get immediate responses, which looks like availability rather than a bug.',
   lesson:
-    'An optimisation brings its precondition with it; refuse the configuration that has one without the other.',
+    'Reject a configuration that enables an optimization without its precondition.',
   script: {
-    schedule: ['The leader is cut off from the other members, not from its client, and never finds out.'],
+    schedule: ['The leader is partitioned from the other members, but not from its client, and never notices.'],
     scenario: {
       name: 'bug-lease-without-check-quorum',
-      description: 'The leader is cut off with its client, which goes on reading what it last knew.',
+      description: 'The leader is partitioned together with its client, which keeps reading stale data.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 5000,
       workload: oneRegister(3),
-      *nemesis(story) {
-        const old = yield* story.untilLeader();
-        yield* story.sleep(500);
-        story.isolate(old);
+      *nemesis(nemesis) {
+        const old = yield* nemesis.untilLeader();
+        yield* nemesis.sleep(500);
+        nemesis.isolate(old);
       },
       sometimes: [],
     },
@@ -234,39 +234,39 @@ const leaseWithoutCheckQuorum: PlantedBug = {
   },
 };
 
-const singletonReadsEarly: PlantedBug = {
+const singletonReadsEarly: InjectedBug = {
   id: 'singleton-reads-early',
   code: 'B13',
-  source: 'etcd raft: reads of a cluster of one',
+  source: 'etcd raft: reads in a single-member cluster',
   versions: 'etcd’s raft up to 3.4',
-  title: 'The only member answers reads before it knows its own log',
+  title: 'A single member serves reads before it knows its commit index',
   cause:
-    'Who is the only voter needs nobody’s confirmation, so its reads take a short cut. With this bug the short cut also leaves out the question whether an entry of the term is committed. After a restart the commit index is as old as the last hard state on the disk: until the new term’s first entry is stored, the reads see the state before the last acknowledged writes.',
+    'The only voter needs no confirmation from others, so its reads take a fast path. With this bug the fast path also skips the check that an entry from the current term is committed. After a restart, the commit index is that of the last hard state on disk. Until the new term’s first entry is stored, reads miss the last acknowledged writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
-  missed: 'The write is not lost: it is in the log, and a moment later every read shows it.',
-  lesson: 'Being alone spares the asking, not the knowing.',
+  missed: 'The write is not lost: it is in the log, and shortly afterwards every read returns it.',
+  lesson: 'A single member can skip the quorum round trip, but not the commit in its own term.',
   script: {
     schedule: [
-      'The only member loses power with a write that is acknowledged, and committed only in memory.',
-      'It starts again on a slow disk: its term’s first entry takes its time.',
+      'The only member loses power after acknowledging a write. The new commit index was only in memory.',
+      'It restarts with a slow disk, so the first entry of its new term takes a while to commit.',
     ],
     scenario: {
       name: 'bug-singleton-reads-early',
       description:
-        'The only member loses power after a write, and is read again while its slow disk opens the next term.',
+        'The only member loses power after a write, and receives reads while its slow disk stores the first entry of the next term.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 7000,
       workload: oneRegister(1),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        yield* story.sleep(500);
-        story.crash(1, 'drop');
-        story.slowDisk(1, { syncMinMs: 700, syncMeanMs: 0 });
-        yield* story.sleep(50);
-        story.restart(1);
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        yield* nemesis.sleep(500);
+        nemesis.crash(1, 'drop');
+        nemesis.slowDisk(1, { syncMinMs: 700, syncMeanMs: 0 });
+        yield* nemesis.sleep(50);
+        nemesis.restart(1);
       },
       sometimes: [],
     },
@@ -275,50 +275,50 @@ const singletonReadsEarly: PlantedBug = {
   },
 };
 
-const lockWithoutRecheck: PlantedBug = {
+const lockWithoutRecheck: InjectedBug = {
   id: 'lock-without-recheck',
   code: 'J2',
   source: 'Jepsen 2020 (etcd 3.4.3)',
   versions: 'clientv3/concurrency up to 3.4.3',
-  title: 'Who waited for a lock takes it without looking at its own key',
+  title: 'A waiter takes the lock without rechecking its own key',
   cause:
-    'Whoever wants the lock puts a key attached to its lease, then waits until nobody’s key is before its own. With this bug it believes to hold the lock as soon as the last key before it is gone. But its own lease may have ended while it waited, and its own key with it: somebody who came later is first, too, and two hold the lock.',
+    'To acquire the lock, a client puts a key attached to its lease and waits until no older key exists. With this bug it assumes that it holds the lock as soon as the last older key is gone. But its own lease may have expired during the wait, deleting its key. A later client then also finds no older key, and both hold the lock.',
   guarantee:
-    'While a holder’s session is alive nobody else is told to hold the lock (etcd: concurrency.Mutex).',
+    'While the holder’s session is alive, no other client acquires the lock (etcd: concurrency.Mutex).',
   check: 'lock/single-holder',
   missed:
-    'etcd did everything right: each request is linearizable, each lease ended in its time. Only the lock’s users are harmed.',
-  lesson: 'What was true before the wait has to be looked at again after it.',
+    'etcd itself is correct: every request is linearizable and every lease expires on time. Only users of the lock are affected.',
+  lesson: 'Recheck your preconditions after every wait.',
   script: {
     schedule: [
-      'A client that has put its key into the line, and asks who is before it, is cut off for longer than its lease.',
-      'The cut heals: nobody is before it, nor is it there itself.',
+      'A client puts its key in the lock queue, then is partitioned for longer than its TTL while it looks for older keys.',
+      'The partition heals. No older key exists, but the client’s own key is gone too.',
     ],
     scenario: {
       name: 'bug-lock-without-recheck',
       description:
-        'Clients take turns with a lock; one is cut off while it asks whether anybody is before it, until its own lease has ended.',
+        'Clients take turns holding a lock. One is partitioned while it waits, until its lease expires.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
       durationMs: 9000,
       links: { delayMinNs: 60 * nsPerMs, delayMeanNs: 0 },
       workload: lockWorkload(),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        yield* story.sleep(2000);
-        story.cutOffClient(1);
-        yield* story.sleep(4000);
-        story.heal();
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        yield* nemesis.sleep(2000);
+        nemesis.partitionClient(1);
+        yield* nemesis.sleep(4000);
+        nemesis.heal();
       },
       sometimes: [],
-      check: judgeLock,
+      check: checkLockRecipe,
     },
     seed: '14',
     hunt: ['recipe-lock'],
   },
 };
 
-export const raftReadsBugs: readonly PlantedBug[] = [
+export const raftReadsBugs: readonly InjectedBug[] = [
   localReads,
   readBeforeCommit,
   readContextByBytes,

@@ -1,6 +1,6 @@
 import { authBugs } from './auth.ts';
 import { leaseBugs } from './lease.ts';
-import type { MissingBug, PlantedBug } from './planted_bug.ts';
+import type { MissingBug, InjectedBug } from './injected_bug.ts';
 import { raftLogBugs } from './raft_log.ts';
 import { raftMembershipBugs } from './raft_membership.ts';
 import { raftReadsBugs } from './raft_reads.ts';
@@ -8,8 +8,8 @@ import { storageBugs } from './storage.ts';
 import { storageDiskBugs } from './storage_disk.ts';
 import { watchBugs } from './watch.ts';
 
-/** Every planted bug, area by area, in the order of the switches in core/bugs.ts. */
-export const plantedBugs: readonly PlantedBug[] = [
+/** Every injected bug, grouped by area, in the order of the flags in core/bugs.ts. */
+export const injectedBugs: readonly InjectedBug[] = [
   ...storageBugs,
   ...storageDiskBugs,
   ...watchBugs,
@@ -20,24 +20,24 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...raftMembershipBugs,
 ];
 
-/** Bugs of the list that this core can't be given by a switch. Each says why. */
+/** Known bugs that cannot be injected into this implementation, each with the reason. */
 export const missingBugs: readonly MissingBug[] = [
   {
     code: 'D6',
-    source: 'what bbolt’s meta checksum is for',
-    title: 'A damaged meta page of the database is believed (the second plant of D6)',
-    why: 'A meta lies in one sector, which a disk writes whole or not at all, so no crash damages it: only a bit that flips there can, and of a disk that changes the database nothing is promised, so that no check would count it. Where the damage leads to the meta before, the log repeats what that one lacks; where it leads astray, the checksums of the pages refuse what they find.',
+    source: 'the purpose of bbolt’s meta checksum',
+    title: 'A corrupt meta page is trusted (the second variant of D6)',
+    why: 'A meta page fits in one sector, which the disk writes atomically, so a crash cannot corrupt it. Only a bit flip can, and nothing is guaranteed once a disk corrupts the database, so no check would report it. If recovery falls back to the previous meta page, the log replays the missing entries. If it follows a wrong pointer, the page checksums reject the data.',
   },
   {
     code: 'R13',
-    source: 'etcd raft: asynchronous storage writes, the ABA problem of their answers',
-    title: 'The disk’s answer of an earlier term counts for entries that were replaced and written back',
-    why: 'A member here, as etcd itself, saves one Ready at a time and takes the next only when the disk has answered: between a write and its answer no other write can have been begun, so what the answer names is on the disk whatever was replaced in memory meanwhile, and leaving the check out changes nothing. It takes a driver with several writes under way, whose answers to the node itself may come later than those to others; raft’s own transcripts play that.',
+    source: 'etcd raft: the ABA problem with asynchronous storage writes',
+    title: 'A storage acknowledgement from an earlier term is applied to entries that were replaced and rewritten',
+    why: 'Like etcd, a simulated member saves one Ready at a time and takes the next only after the write completes. No other write can start in between, so an acknowledgement always describes what is on disk, and removing the check changes nothing. The bug needs a driver with several writes in flight, whose acknowledgements to the node itself can arrive later than those to its peers. raft’s own interaction tests cover that case.',
   },
   {
     code: 'R10',
     source: 'Raft paper, section 6',
-    title: 'In a joint configuration the outgoing voters are not asked (the third plant of R10)',
-    why: 'A joint configuration is entered only when several voters change at once. etcd’s API adds, removes and promotes one member at a time, so no request of a client leads there; with one voter changed any majority of the new members meets any of the old, and leaving one of them out breaks nothing. Raft itself is tested with joint configurations by its transcripts and quorum tables.',
+    title: 'A joint configuration ignores the outgoing voters (the third variant of R10)',
+    why: 'A joint configuration arises only when several voters change at once. etcd’s API adds, removes and promotes one member at a time, so no client request creates one. With one voter changed, every new majority overlaps every old one, so ignoring either breaks nothing. raft’s interaction tests and quorum tables cover joint configurations.',
   },
 ];

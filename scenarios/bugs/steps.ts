@@ -1,12 +1,12 @@
-/** Steps that several scripts of planted bugs share. */
+/** Steps shared by the scripts of several injected bugs. */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 
-/** Puts until it is acknowledged; returns the revision. Before the first leader nobody takes it. */
-export function* surelyPut(client: WorkloadClient, key: string, value = 'x'): Script<number> {
+/** Retries a put until it succeeds, and returns its revision. Puts fail until the first leader is elected. */
+export function* putUntilOk(client: WorkloadClient, key: string, value = 'x'): Script<number> {
   for (;;) {
     const put = yield* client.etcd.put(bytes(key), bytes(value));
     if (put.status === 'ok') return put.response.header.revision;
@@ -14,23 +14,23 @@ export function* surelyPut(client: WorkloadClient, key: string, value = 'x'): Sc
   }
 }
 
-/** One key after another; returns the last revision. */
-export function* surelyPutAll(client: WorkloadClient, keys: readonly string[]): Script<number> {
+/** Puts the keys in order, with retries, and returns the last revision. */
+export function* putAllUntilOk(client: WorkloadClient, keys: readonly string[]): Script<number> {
   let revision = 0;
-  for (const key of keys) revision = yield* surelyPut(client, key);
+  for (const key of keys) revision = yield* putUntilOk(client, key);
   return revision;
 }
 
 /** Writes the same key over and over. */
 export function* keepPutting(client: WorkloadClient, key: string, pauseMs: number): Script {
   for (let count = 1; ; count++) {
-    yield* surelyPut(client, key, String(count));
+    yield* putUntilOk(client, key, String(count));
     yield* client.sleep(pauseMs);
   }
 }
 
-/** Goes on when somebody has put the key. */
-export function* untilThere(client: WorkloadClient, key: string): Script {
+/** Polls until the key exists. */
+export function* waitForKey(client: WorkloadClient, key: string): Script {
   for (;;) {
     const got = yield* client.etcd.get(bytes(key));
     if (got.status === 'ok' && got.response.count > 0) return;
@@ -38,30 +38,33 @@ export function* untilThere(client: WorkloadClient, key: string): Script {
   }
 }
 
-export function* nothing(): Script {
-  // The schedule is in the clients' requests alone.
+export function* noFaults(): Script {
+  // No faults: the clients' requests alone reproduce the bug.
 }
 
-/** By then a leader has been elected and every member serves clients. */
+/** By this time a leader is elected and every member serves clients. */
 export const servingMs = 2500;
 
-/** Waits for a time of the run. */
+/** Sleeps until `ms` after the start of the run. */
 export function* untilMs(client: WorkloadClient, ms: number): Script {
   const left = ms - (yield* client.etcd.now()) / 1_000_000;
   if (left > 0) yield* client.sleep(left);
 }
 
-/** One member cuts free pages out of its database. */
+/** Defragments one member's database. */
 export function* defragment({ etcd }: WorkloadClient, member: number): Script {
   yield* etcd.defragment(nodeId(member), { timeoutMs: 1000 });
 }
 
-/** Puts one new key after another, `count` of them. */
+/** Puts `count` new keys in sequence. */
 export function* putNew({ etcd }: WorkloadClient, prefix: string, count: number, value = 'x'): Script {
   for (let i = 1; i <= count; i++) yield* etcd.put(bytes(`${prefix}${i}`), bytes(value));
 }
 
-/** Writes the same key over and over. The first client stays with n1, for every member serves clients by then. */
+/**
+ * Writes the same key repeatedly. It starts once every member serves clients, so the first client stays
+ * connected to n1.
+ */
 export function writer(key: string, pauseMs: number): Workload {
   return function* (client): Script {
     yield* client.sleep(servingMs);
@@ -69,24 +72,24 @@ export function writer(key: string, pauseMs: number): Workload {
   };
 }
 
-/** A follower other than n1, at which the first client began. */
-export function* pickFollower(story: EtcdNemesis): Script<number> {
-  yield* story.sleep(servingMs + 500);
-  return story.followers().find((member) => member !== 1) ?? 0;
+/** Returns a follower other than n1, which the first client is connected to. */
+export function* pickFollower(nemesis: EtcdNemesis): Script<number> {
+  yield* nemesis.sleep(servingMs + 500);
+  return nemesis.followers().find((member) => member !== 1) ?? 0;
 }
 
-/** Waits until the member has ended at an armed place, and starts it again a moment later. */
-export function* restartWhenEnded(story: EtcdNemesis, member: number): Script {
-  yield* story.until(() => !story.isUp(member), 3000);
-  yield* story.sleep(100);
-  story.restart(member);
+/** Waits until the member crashes at an armed failpoint, and restarts it 100 ms later. */
+export function* restartAfterCrash(nemesis: EtcdNemesis, member: number): Script {
+  yield* nemesis.until(() => !nemesis.isUp(member), 3000);
+  yield* nemesis.sleep(100);
+  nemesis.restart(member);
 }
 
-/** An expiry is noticed every half second, and its revoke tried again every three. */
+/** The leader scans for expired leases every 500 ms and retries a revoke every 3 s. */
 const graceMs = 8000;
 
-/** A key with a lease of its own, or null if that did not work. */
-export function* hold(client: WorkloadClient, key: string, ttlSeconds: number): Script<bigint | null> {
+/** Puts a key attached to a new lease. Returns the lease id, or null on failure. */
+export function* putWithLease(client: WorkloadClient, key: string, ttlSeconds: number): Script<bigint | null> {
   const granted = yield* client.etcd.leaseGrant(ttlSeconds);
   if (granted.status !== 'ok') return null;
   const { ID: lease } = granted.response;
@@ -94,8 +97,11 @@ export function* hold(client: WorkloadClient, key: string, ttlSeconds: number): 
   return put.status === 'ok' ? lease : null;
 }
 
-/** Waits until a key that was held is gone, or has been there for too long, and writes down which. */
-export function* letGo(client: WorkloadClient, key: string, ttlSeconds: number): Script {
+/**
+ * Polls a leased key. Logs `gone` if it is deleted within the TTL plus the grace period, and `immortal`
+ * otherwise.
+ */
+export function* awaitExpiry(client: WorkloadClient, key: string, ttlSeconds: number): Script {
   const endNs = (yield* client.etcd.now()) + (ttlSeconds * 1000 + graceMs) * 1_000_000;
   while ((yield* client.etcd.now()) < endNs) {
     const got = yield* client.etcd.get(bytes(key));
@@ -108,17 +114,17 @@ export function* letGo(client: WorkloadClient, key: string, ttlSeconds: number):
   client.note('immortal', { key });
 }
 
-/** Holds a key by a lease and does not renew it. */
-export function* holdAndLetGo(client: WorkloadClient, key: string, ttlSeconds: number): Script {
-  while ((yield* hold(client, key, ttlSeconds)) === null) yield* client.sleep(100);
-  yield* letGo(client, key, ttlSeconds);
+/** Puts a leased key, never renews the lease, and waits for it to expire. */
+export function* putAndAwaitExpiry(client: WorkloadClient, key: string, ttlSeconds: number): Script {
+  while ((yield* putWithLease(client, key, ttlSeconds)) === null) yield* client.sleep(100);
+  yield* awaitExpiry(client, key, ttlSeconds);
 }
 
 export const key = 'x';
 
 /**
- * One key. The first `writers` clients write it, each its own values; all others read it. With twice as many clients as members, every
- * member has a writer and a reader who begin with it.
+ * A workload on one key. The first `writers` clients write unique values, and the others read. With twice as
+ * many clients as members, each member starts with one writer and one reader.
  */
 export function oneRegister(writers: number, pauseMsMax = 25): Workload {
   return function* (client): Script {

@@ -1,13 +1,19 @@
-/** Bugs of the log on the disk: what a power failure may leave of it, and in which order things become durable. */
+/**
+ * Injected durability bugs in the WAL and the database file: what a power loss leaves behind, and the order
+ * of syncs.
+ */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import type { PlantedBug } from './planted_bug.ts';
-import { pickFollower, putNew, restartWhenEnded, servingMs, untilMs, writer } from './steps.ts';
+import type { InjectedBug } from './injected_bug.ts';
+import { pickFollower, putNew, restartAfterCrash, servingMs, untilMs, writer } from './steps.ts';
 
-/** A follower loses power at this place of a commit of its database, and starts again. */
+/**
+ * Builds a scenario in which a follower loses power at the given failpoint of a database commit, then
+ * restarts.
+ */
 function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMetaPage'): EtcdScenario {
   return {
     name,
@@ -16,46 +22,46 @@ function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMe
     clients: 1,
     durationMs: 4500,
     workload: writer('a', 10),
-    *nemesis(story) {
-      const victim = yield* pickFollower(story);
-      story.failpoint(victim, site);
-      yield* restartWhenEnded(story, victim);
+    *nemesis(nemesis) {
+      const victim = yield* pickFollower(nemesis);
+      nemesis.failpoint(victim, site);
+      yield* restartAfterCrash(nemesis, victim);
     },
     sometimes: [],
   };
 }
 
-const logCutAtAnyDamage: PlantedBug = {
+const logCutAtAnyDamage: InjectedBug = {
   id: 'log-cut-at-any-damage',
   code: 'D1',
-  source: 'etcd #5230, planted the other way round',
-  versions: 'a mistake of logs of every age',
-  title: 'The log is cut wherever it is damaged',
+  source: 'etcd #5230, inverted',
+  versions: 'a common bug in write-ahead logs',
+  title: 'The log is truncated at any corruption',
   cause:
-    'A crash can leave the last record of the log half written; at the next start it is cut off, because nobody can have been told of it. Here every record that does not fit its checksum is taken for such a torn tail. A bit that flipped in the middle of the log cuts off all entries behind it, which were synced and acknowledged long ago, and the member goes on with the shorter log as if it had never had more.',
+    'A crash can leave the last WAL record half written. It is safe to truncate that record at startup, because it was never acknowledged. With this bug every checksum mismatch is treated as a torn tail. A bit flip in the middle of the log discards all later entries, which were synced and acknowledged long ago, and the member continues with the shorter log.',
   guarantee:
     'What a member acknowledged is on its disk after a restart, or the member does not start (Raft thesis 3.8).',
   check: 'raft/durable-state',
   missed:
-    'The leader sends the entries again and all is well, unless the members that forgot are a majority: then acknowledged writes are gone.',
-  lesson: 'A repair needs a reason to believe that it repairs what a crash can do.',
+    'The leader resends the entries, so nothing is lost unless a majority truncates its logs.',
+  lesson: 'Repair only the kinds of damage that a crash can cause.',
   script: {
     schedule: [
-      'Of what a follower has in its log, and has acknowledged, one bit flips.',
-      'It loses power and starts again. It may refuse to; it must not forget.',
+      'One bit flips in an entry that a follower has stored and acknowledged.',
+      'The follower loses power and restarts. It may refuse to start, but must not drop entries.',
     ],
     scenario: {
       name: 'bug-log-cut-at-any-damage',
-      description: 'A bit of a follower’s log flips, and the follower starts again.',
+      description: 'A bit flips in a follower’s log, and the follower restarts.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('a', 20),
-      *nemesis(story) {
-        const victim = yield* pickFollower(story);
-        story.rotDisk(victim);
-        yield* story.sleep(500);
-        yield* story.bounce(victim, 100);
+      *nemesis(nemesis) {
+        const victim = yield* pickFollower(nemesis);
+        nemesis.rotDisk(victim);
+        yield* nemesis.sleep(500);
+        yield* nemesis.bounce(victim, 100);
       },
       sometimes: [],
     },
@@ -64,40 +70,40 @@ const logCutAtAnyDamage: PlantedBug = {
   },
 };
 
-const tornTailIsFatal: PlantedBug = {
+const tornTailIsFatal: InjectedBug = {
   id: 'torn-tail-is-fatal',
   code: 'D1',
   source: 'etcd #5230',
   versions: 'etcd before 3.0',
   title: 'A member does not start after a torn write',
   cause:
-    'When the power goes, a record that was being written may be on the disk in part: some of its sectors are there, others are zero. Nothing was promised about it, and cutting it off is right. Here the checksum decides alone: the record is damage, and the member refuses to start, although its disk has kept every promise.',
-  guarantee: 'A member whose disk kept everything can always start again (etcd: WAL repair).',
+    'A power loss can leave a record partially written, with some sectors present and others zero. The record was never acknowledged, so truncating it is correct. With this bug any checksum mismatch is fatal, and the member refuses to start although its disk behaved correctly.',
+  guarantee: 'A member with a healthy disk can always restart (etcd: WAL repair).',
   check: 'storage/healthy-disk',
   missed:
-    'The others go on, and the member looks like one with a broken disk; after a power failure of the whole room it may be all of them.',
-  lesson: 'What a crash may leave is part of the format.',
+    'The others continue, and the member appears to have a broken disk. After a data center power failure, all members may be affected.',
+  lesson: 'Every state that a crash can leave is part of the file format.',
   script: {
     schedule: [
-      'A follower’s disk is slow, so that there is always something on its way to the log.',
-      'It loses power: of the last records some sectors are there, and some are not.',
-      'It starts again.',
+      'A follower’s disk is slow, so a WAL write is always in flight.',
+      'It loses power, and only some sectors of the last records reach the disk.',
+      'It restarts.',
     ],
     scenario: {
       name: 'bug-torn-tail-is-fatal',
-      description: 'The power goes while a follower writes its log.',
+      description: 'A follower loses power while it writes its log.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('x'.repeat(600), 20),
-      *nemesis(story) {
-        const victim = yield* pickFollower(story);
-        story.slowDisk(victim, { syncMinMs: 100, syncMeanMs: 10 });
-        yield* story.sleep(300);
-        yield* story.bounce(victim, 100, 'tear');
+      *nemesis(nemesis) {
+        const victim = yield* pickFollower(nemesis);
+        nemesis.slowDisk(victim, { syncMinMs: 100, syncMeanMs: 10 });
+        yield* nemesis.sleep(300);
+        yield* nemesis.bounce(victim, 100, 'tear');
       },
       sometimes: [
-        { goal: 'a torn tail was cut off', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
+        { goal: 'a torn WAL tail was truncated', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
       ],
     },
     seed: '12',
@@ -107,67 +113,67 @@ const tornTailIsFatal: PlantedBug = {
 
 const members = 4;
 
-/** When the leader is cut off, for so long that another is elected, and when it is back. */
-const cutMs = servingMs + 500;
-const backMs = cutMs + 4000;
+/** When the leader's partition starts and ends. It lasts long enough for another leader to be elected. */
+const partitionMs = servingMs + 500;
+const healMs = partitionMs + 4000;
 
 function* leaderOf({ etcd }: WorkloadClient): Script<number> {
-  const told = yield* etcd.call({ kind: 'status', status: {} }, { endpoint: nodeId(1) });
-  return told.status === 'ok' && told.response.kind === 'status' ? Number(told.response.status.leader) : 1;
+  const status = yield* etcd.call({ kind: 'status', status: {} }, { endpoint: nodeId(1) });
+  return status.status === 'ok' && status.response.kind === 'status' ? Number(status.response.status.leader) : 1;
 }
 
-const logChainPerFile: PlantedBug = {
+const logChainPerFile: InjectedBug = {
   id: 'log-chain-per-file',
   code: 'D2',
-  source: 'what etcd’s checksum chain is for',
-  versions: 'a mistake of logs of every age',
-  title: 'A file of the log may lack its end',
+  source: 'the purpose of etcd’s checksum chain',
+  versions: 'a common bug in write-ahead logs',
+  title: 'A truncated WAL segment goes undetected',
   cause:
-    'The checksums of the log form one chain: each file begins with the value that the file before ended with, so that a file which lost its last records does not fit the one that follows. Here each file is judged by itself. When the disk has lost the end of a file, the reader takes the zeros there for the file’s end and goes on with the next one. If the lost records had replaced older entries of a deposed leader, the older ones are back, in the middle of the log.',
-  guarantee: 'Two logs with the same entry are the same up to there (Raft paper, Log Matching).',
+    'WAL checksums form one chain: each segment starts with the final value of the previous one, so a segment that lost its last records does not match the next. With this bug each segment is verified separately. The reader treats the zeros at a lost tail as the end of the segment and continues with the next. If the lost records had overwritten a deposed leader’s entries, those entries reappear in the middle of the log.',
+  guarantee: 'If two logs contain the same entry, they are identical up to that entry (Raft paper, Log Matching).',
   check: 'raft/log-matching',
   missed:
-    'Indexes follow each other without a gap and every record fits its checksum; raft compares the end of logs only.',
-  lesson: 'A checksum of parts says nothing about the whole; chain them.',
+    'Indexes are consecutive and every record matches its checksum. Raft compares only the ends of logs.',
+  lesson: 'Checksums of the parts do not verify the whole unless they are chained.',
   script: {
     schedule: [
-      'A leader is cut off with entries that nobody else gets; another leader writes others at their places.',
-      'The cut heals while the old leader’s disk lies: what replaces its entries ends a file of its log, and is never made durable.',
-      'The disk tells the truth again, and the next file is complete.',
-      'The member loses power and starts again.',
+      'A partitioned leader appends entries that no other member receives. A new leader writes different entries at those indexes.',
+      'The partition heals while the old leader’s disk ignores fsync. The replacement entries end a WAL segment and never become durable.',
+      'The disk honours fsync again, and the next segment is complete.',
+      'The member loses power and restarts.',
     ],
     scenario: {
       name: 'bug-log-chain-per-file',
       description:
-        'The disk of a deposed leader loses the end of one file of the log, and keeps the next file.',
+        'A deposed leader’s disk loses the end of one WAL segment but keeps the next segment.',
       machines: { etcd: etcd({ members, walSegmentBytes: 4096 }) },
       clients: 3,
       durationMs: 10_000,
       *workload(client) {
         yield* client.sleep(servingMs);
         const leader = yield* leaderOf(client);
-        // What nobody else gets: the next leader has other entries at these places.
-        yield* untilMs(client, cutMs + 50);
+        // These puts reach only the old leader. The next leader writes other entries at the same indexes.
+        yield* untilMs(client, partitionMs + 50);
         const put = { key: bytes(`lost${client.number}`), value: bytes('x') };
         yield* client.etcd.call({ kind: 'put', put }, { endpoint: nodeId(leader), timeoutMs: 100 });
         if (client.number > 1) return;
-        // One entry that fills the file, long before the old leader is back.
-        yield* untilMs(client, backMs - 1000);
+        // Write one entry that fills a segment, well before the old leader returns.
+        yield* untilMs(client, healMs - 1000);
         yield* putNew(client, 'large', 1, 'x'.repeat(4000));
-        yield* untilMs(client, backMs + 700);
+        yield* untilMs(client, healMs + 700);
         yield* putNew(client, 'next', 5, 'x'.repeat(1000));
       },
-      *nemesis(story) {
-        yield* story.sleep(cutMs);
-        const leader = story.leader();
-        story.isolate(leader);
-        yield* story.sleep(backMs - cutMs);
-        story.diskFaults(leader, { lyingSync: true });
-        story.heal();
-        yield* story.sleep(500);
-        story.diskFaults(leader, {});
-        yield* story.sleep(1000);
-        yield* story.bounce(leader, 100, 'drop');
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(partitionMs);
+        const leader = nemesis.leader();
+        nemesis.isolate(leader);
+        yield* nemesis.sleep(healMs - partitionMs);
+        nemesis.diskFaults(leader, { lyingSync: true });
+        nemesis.heal();
+        yield* nemesis.sleep(500);
+        nemesis.diskFaults(leader, {});
+        yield* nemesis.sleep(1000);
+        yield* nemesis.bounce(leader, 100, 'drop');
       },
       sometimes: [],
     },
@@ -176,36 +182,36 @@ const logChainPerFile: PlantedBug = {
   },
 };
 
-const renameNotSynced: PlantedBug = {
+const renameNotSynced: InjectedBug = {
   id: 'rename-not-synced',
   code: 'D3',
   source: 'etcd #6368',
   versions: 'etcd before 3.1',
-  title: 'The log’s name is not durable',
+  title: 'The rename of a WAL file is not synced',
   cause:
-    'A file of the log, and the log’s directory at first, is made under a temporary name and renamed when its bytes are durable. A name is a part of its directory, which has to be synced for itself; here it is not. All syncs of the file succeed, entries are acknowledged, and a power loss takes the name: the log is gone, or ends with the file before.',
+    'Each WAL segment, and initially the WAL directory, is created under a temporary name and renamed once its contents are durable. The rename is durable only after the parent directory is synced, which this bug omits. Every fsync of the file succeeds and entries are acknowledged, but a power loss undoes the rename. The WAL is then missing, or ends at the previous segment.',
   guarantee:
     'What a member acknowledged is on its disk after a restart (POSIX: fsync of the directory; Raft thesis 3.8).',
   check: 'storage/healthy-disk',
   missed:
-    'A process that ends and a machine that goes on lose nothing: killing members never shows it, and most file systems write names within seconds.',
-  lesson: 'Bytes and names are made durable separately.',
+    'Killing a process never exposes it, because the page cache survives. Most file systems also flush directories within seconds.',
+  lesson: 'File contents and directory entries are made durable separately.',
   script: {
     schedule: [
-      'A new cluster takes writes.',
-      'A follower loses power, and with it all names that were not synced.',
-      'It starts again.',
+      'A new cluster accepts writes.',
+      'A follower loses power, and with it all unsynced directory entries.',
+      'It restarts.',
     ],
     scenario: {
       name: 'bug-rename-not-synced',
-      description: 'A member loses power for the first time in its life.',
+      description: 'A member loses power for the first time.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('a', 20),
-      *nemesis(story) {
-        const victim = yield* pickFollower(story);
-        yield* story.bounce(victim, 100, 'drop');
+      *nemesis(nemesis) {
+        const victim = yield* pickFollower(nemesis);
+        yield* nemesis.bounce(victim, 100, 'drop');
       },
       sometimes: [],
     },
@@ -214,36 +220,36 @@ const renameNotSynced: PlantedBug = {
   },
 };
 
-const logReopensAtStart: PlantedBug = {
+const logReopensAtStart: InjectedBug = {
   id: 'log-reopens-at-start',
   code: 'D4',
   source: 'etcd #4903',
   versions: 'etcd before 3.0',
   title: 'The reopened log is written from its beginning',
   cause:
-    'After a restart the log has been read to its end, and the next record belongs there. The file is opened anew for writing and the place is not carried over: new records overwrite the first ones of the file. The member works as before, because its log is in memory; what its disk holds is a log whose beginning is a later part of itself.',
-  guarantee: 'A member whose disk kept everything can always start again (etcd: durability).',
+    'After a restart, the next record belongs at the end of the WAL. With this bug the file is reopened for writing without seeking to the end, so new records overwrite the first ones. The member keeps working because its log is in memory, but the start of the file now holds later records.',
+  guarantee: 'A member with a healthy disk can always restart (etcd: durability).',
   check: 'storage/healthy-disk',
   missed: 'One restart shows nothing. It takes a second one to read what was written after the first.',
-  lesson: 'A test that restarts once tests reading; one that restarts twice tests writing.',
+  lesson: 'One restart tests reading the log. It takes two to test writing it.',
   script: {
     schedule: [
-      'A follower loses power and starts again.',
-      'It takes entries.',
-      'It loses power and starts again.',
+      'A follower loses power and restarts.',
+      'It appends entries.',
+      'It loses power and restarts.',
     ],
     scenario: {
       name: 'bug-log-reopens-at-start',
-      description: 'A member starts again, writes, and starts again.',
+      description: 'A member restarts, writes, and restarts again.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 5000,
       workload: writer('a', 20),
-      *nemesis(story) {
-        const victim = yield* pickFollower(story);
-        yield* story.bounce(victim, 100);
-        yield* story.sleep(800);
-        yield* story.bounce(victim, 100);
+      *nemesis(nemesis) {
+        const victim = yield* pickFollower(nemesis);
+        yield* nemesis.bounce(victim, 100);
+        yield* nemesis.sleep(800);
+        yield* nemesis.bounce(victim, 100);
       },
       sometimes: [],
     },
@@ -252,24 +258,24 @@ const logReopensAtStart: PlantedBug = {
   },
 };
 
-const metaBeforeData: PlantedBug = {
+const metaBeforeData: InjectedBug = {
   id: 'meta-before-data',
   code: 'D6',
-  source: 'bbolt’s order of a commit',
-  versions: 'a mistake of databases of every age',
-  title: 'The root is written before what it points to',
+  source: 'bbolt’s commit order',
+  versions: 'a common bug in databases',
+  title: 'The meta page is written before the data pages',
   cause:
-    'A commit of the database writes new pages, syncs them, then writes the meta page that names the new root, and syncs that. Here the order is turned round: the meta page first. A power loss between the two leaves a meta page that is valid in itself and points to pages that were never written, while the pages of the state before are free to be used.',
-  guarantee: 'A commit is there as a whole or not at all (bbolt: ACID).',
+    'A database commit writes and syncs the new pages, then writes and syncs the meta page that points to the new root. This bug writes the meta page first. A power loss between the two steps leaves a valid meta page that points to pages that were never written, while the previous state’s pages are marked free.',
+  guarantee: 'A commit is atomic (bbolt: ACID).',
   check: 'storage/healthy-disk',
   missed:
-    'The window is one sync wide. Only a loss of what was not synced shows it; ending the process alone does not.',
-  lesson: 'Write what is pointed to, sync, then write the pointer.',
+    'The window lasts one sync. Only losing unsynced data exposes it; killing the process does not.',
+  lesson: 'Write the data, sync, then write the pointer to it.',
   script: {
     schedule: [
       'A member commits its database.',
       'It loses power when the first step of a commit is durable and the second is not.',
-      'It starts again.',
+      'It restarts.',
     ],
     scenario: halfCommitted('bug-meta-before-data', 'beforeSyncMetaPage'),
     seed: '1',
@@ -277,26 +283,26 @@ const metaBeforeData: PlantedBug = {
   },
 };
 
-const pageFreedEarly: PlantedBug = {
+const pageFreedEarly: InjectedBug = {
   id: 'page-freed-early',
   code: 'D7',
-  source: 'bbolt’s rule for free pages',
-  versions: 'a mistake of databases of every age',
-  title: 'A page is used again while somebody needs it',
+  source: 'bbolt’s rule for freeing pages',
+  versions: 'a common bug in databases',
+  title: 'A page is reused while it is still needed',
   cause:
-    'A transaction that replaces a page gives the old one up. Others may still need it: readers of the state before, and a start after a power loss, which falls back to that state as long as the new meta page is not durable. Here a page that a transaction gives up is free at once, and the same commit writes something else there. If the power goes before the commit’s end, the state to fall back to has been overwritten.',
+    'A transaction that replaces a page frees the old one. Readers of the previous state may still need that page. So does crash recovery, which falls back to the previous state until the new meta page is durable. With this bug a freed page is reusable immediately, and the same commit overwrites it. A power loss during the commit then destroys the fallback state.',
   guarantee:
     'A page freed by a transaction is used again only when no state before it is needed (bbolt: ACID).',
   check: 'storage/healthy-disk',
   missed:
-    'Every commit that comes to its end is right. Members here read a state within one step, so the reader that is left is the next start after a crash.',
+    'Every completed commit is correct. Simulated members finish each read within one step, so only crash recovery reads the previous state.',
   lesson:
-    'A page is free when the last one who can see it is gone, and a crash can see the last durable state.',
+    'A page is free only when no reader can reach it, and crash recovery is one of the readers.',
   script: {
     schedule: [
-      'A member commits its database, again and again.',
-      'It loses power while the pages of a commit are written: some of them are there, and some are not.',
-      'It starts again, from the commit before.',
+      'A member commits its database repeatedly.',
+      'It loses power during a commit, when only some of the pages are written.',
+      'It restarts from the previous commit.',
     ],
     scenario: halfCommitted('bug-page-freed-early', 'beforeSyncDataPages'),
     seed: '2',
@@ -304,7 +310,7 @@ const pageFreedEarly: PlantedBug = {
   },
 };
 
-export const storageDiskBugs: readonly PlantedBug[] = [
+export const storageDiskBugs: readonly InjectedBug[] = [
   logCutAtAnyDamage,
   tornTailIsFatal,
   logChainPerFile,

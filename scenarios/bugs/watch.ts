@@ -1,17 +1,17 @@
-/** Bugs of watches, and of compactions and restarts that take events from them. */
+/** Injected bugs in watches, including compactions and restarts that lose watch events. */
 import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import type { PlantedBug } from './planted_bug.ts';
-import { keepPutting, nothing, surelyPut, surelyPutAll, untilThere } from './steps.ts';
+import type { InjectedBug } from './injected_bug.ts';
+import { keepPutting, noFaults, putUntilOk, putAllUntilOk, waitForKey } from './steps.ts';
 
 const writer = 4;
 
-/** By then every member serves clients, so that each client stays with its own. */
+/** By this time every member serves clients, so each client stays connected to its initial member. */
 const servingMs = 2500;
 
-/** Three clients watch, at a member each; the fourth writes. */
+/** Three clients each watch on a different member. The fourth writes. */
 function watchersAndWriter(startRevision: number): Workload {
   return function* workload(client): Script {
     yield* client.sleep(servingMs);
@@ -22,66 +22,69 @@ function watchersAndWriter(startRevision: number): Workload {
   };
 }
 
-/** A follower that the writer does not talk to is away until the log that it lacks is gone. Its clients stay with it. */
-function* awayUntilSnapshot(story: EtcdNemesis): Script {
-  yield* story.sleep(servingMs + 300);
-  const [away = 0] = story.followers().filter((member) => member !== 1);
-  story.isolate(away);
-  yield* story.sleep(500);
-  story.heal();
+/**
+ * Isolates a follower until it needs a snapshot. Its watcher stays connected, and the writer uses another
+ * member.
+ */
+function* isolateUntilSnapshot(nemesis: EtcdNemesis): Script {
+  yield* nemesis.sleep(servingMs + 300);
+  const [away = 0] = nemesis.followers().filter((member) => member !== 1);
+  nemesis.isolate(away);
+  yield* nemesis.sleep(500);
+  nemesis.heal();
 }
 
-function behindSnapshot(name: string, sentence: string, startRevision = 0): EtcdScenario {
+function behindSnapshot(name: string, description: string, startRevision = 0): EtcdScenario {
   return {
     name,
-    description: sentence,
+    description,
     machines: { etcd: etcd({ members: 3, snapshotCount: 15, catchUpEntries: 2 }) },
     clients: writer,
     durationMs: 3800,
     workload: watchersAndWriter(startRevision),
-    nemesis: awayUntilSnapshot,
+    nemesis: isolateUntilSnapshot,
     sometimes: [
       {
-        goal: 'a snapshot replaced the member under its watchers',
+        goal: 'a member with active watchers installed a snapshot',
         when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
       },
     ],
   };
 }
 
-const watchProgressOvertakes: PlantedBug = {
+const watchProgressOvertakes: InjectedBug = {
   id: 'watch-progress-overtakes',
   code: 'W1',
   source: 'etcd #15220',
   versions: 'etcd 3.4, and 3.5 up to 3.5.7',
-  title: 'A bookmark overtakes events',
+  title: 'A progress notification overtakes events',
   cause:
-    'A client may ask its watch stream how far it has been told everything. The answer was the store’s present revision, whatever the stream’s watchers had been given: one that began in the past, and was still waiting for its round through history, got its old events after a bookmark that counted them in. The right code answers only when every watcher of the stream is up to date, and queues the answer behind the events.',
+    'A client can request a progress notification (a bookmark): the revision up to which it has received every event. The server returned the store’s current revision, whatever the stream’s watchers had been sent. A watcher that was still catching up then received older events after the bookmark. The fix responds only when every watcher on the stream is synced, and queues the response after the events.',
   guarantee:
-    'After a bookmark no event at or below its revision is left to come (etcd Watch API, bookmarkable).',
+    'After a bookmark, no event at or below its revision is delivered (etcd Watch API, bookmarkable).',
   check: 'watch/bookmarkable',
   missed:
-    'No event is lost or doubled for a client that stays. One that breaks off and resumes from the bookmark never hears of what was still to come, and nothing on the server looks wrong.',
-  lesson: 'A bookmark is an answer of the same stream: it must queue behind the events.',
+    'A client that stays connected gets every event once. One that resumes from the bookmark misses the pending events, and the server shows no error.',
+  lesson: 'A bookmark must be queued after the events on the same stream.',
   script: {
     schedule: [
       'A client writes four revisions.',
-      'It watches from the first of them, and asks for progress at once.',
-      'The watcher waits up to 100 ms for its turn to read history; the answer must wait for that, too.',
+      'It watches from the first of them and immediately requests progress.',
+      'The watcher waits up to 100 ms for the sync loop. The progress response must wait too.',
     ],
     scenario: {
       name: 'bug-watch-progress-overtakes',
-      description: 'A watch from the past is asked how far it is before its round has come.',
+      description: 'A client requests progress on a watch that has not caught up yet.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
-        yield* surelyPutAll(client, ['a', 'b', 'a', 'b']);
+        yield* putAllUntilOk(client, ['a', 'b', 'a', 'b']);
         const watch = yield* client.etcd.watch({ key: bytes('a'), range_end: bytes('c'), start_revision: 2 });
         yield* watch.progress();
         yield* client.sleep(1000);
       },
-      nemesis: nothing,
+      nemesis: noFaults,
       sometimes: [],
     },
     seed: '1',
@@ -89,92 +92,95 @@ const watchProgressOvertakes: PlantedBug = {
   },
 };
 
-const watchBackInTime: PlantedBug = {
+const watchBackInTime: InjectedBug = {
   id: 'watch-back-in-time',
   code: 'W2',
   source: 'etcd #15271',
   versions: 'etcd 3.4, and 3.5 up to 3.5.7',
   title: 'A watch goes back in time',
   cause:
-    'A watcher that is up to date gets changes as they happen, and nothing noted on it that it had got them: the revision it needs next was moved on only for those whose channel was full. That went well until a snapshot replaced the store of a member that had been cut off: all its watchers were put back among those that read from history, each from the revision it began with or was last behind at, and heard everything since then a second time.',
+    'A synced watcher receives changes as they happen, but its next expected revision advanced only when its channel was full. This was harmless until a snapshot replaced the store of a member that had been partitioned. All its watchers became unsynced and replayed the history from the revision at which they had started or last lagged, so they received those events again.',
   guarantee:
-    'Events come in the order of their revisions, and each comes once (etcd Watch API, ordered and unique).',
+    'Events arrive in revision order, each exactly once (etcd Watch API, ordered and unique).',
   check: 'watch/ordered',
   missed:
-    'The store is right on every member. Only a client that listens at a member over the installation of a snapshot, on a stream that does not break, sees old events again.',
-  lesson: 'What a watcher has been sent belongs to the watcher, not to the store it reads.',
+    'The store is correct on every member. Only a client whose stream stays open while its member installs a snapshot sees old events again.',
+  lesson: 'Track delivery progress in the watcher, not in the store that it reads.',
   script: {
     schedule: [
-      'A client watches at each of three members from now on, and another one writes.',
-      'A follower is cut off from the other members, while its client goes on listening.',
-      'When the others have thrown away the log that it lacks, it comes back by a snapshot.',
-      'Its watcher must go on behind the last event that it was sent.',
+      'One client watches on each of three members from the current revision, and a fourth writes.',
+      'A follower is partitioned from the other members, while its client keeps watching.',
+      'After the entries it lacks are compacted, it catches up from a snapshot.',
+      'Its watcher must continue after the last event that it was sent.',
     ],
     scenario: behindSnapshot(
       'bug-watch-back-in-time',
-      'A follower with a watcher that is up to date comes back by a snapshot.',
+      'A follower with a synced watcher catches up from a snapshot.',
     ),
     seed: '1',
     hunt: ['slow-readers'],
   },
 };
 
-/** What is on its way to a client that does not read, and then the stream's channel: 32 and 128. */
-const answersToFill = 170;
+/**
+ * Enough responses to fill the transport's window (32) and the stream's channel (128) of a client that does
+ * not read.
+ */
+const responsesToFill = 170;
 
 function* listen(client: WorkloadClient): Script {
   yield* client.etcd.watch({ key: bytes('noise') });
-  yield* untilThere(client, 'compacted');
+  yield* waitForKey(client, 'compacted');
   yield* client.etcd.watch({ key: bytes('quiet'), start_revision: 2 });
   yield* client.sleep(10_000);
 }
 
 function* write(client: WorkloadClient): Script {
-  yield* surelyPutAll(client, ['quiet', 'quiet']);
+  yield* putAllUntilOk(client, ['quiet', 'quiet']);
   yield* client.sleep(500);
   let revision = 0;
-  for (let i = 0; i < answersToFill; i++) revision = yield* surelyPut(client, 'noise');
+  for (let i = 0; i < responsesToFill; i++) revision = yield* putUntilOk(client, 'noise');
   yield* client.etcd.compact(revision);
-  yield* surelyPut(client, 'compacted');
+  yield* putUntilOk(client, 'compacted');
   yield* client.sleep(1500);
-  yield* surelyPut(client, 'quiet');
+  yield* putUntilOk(client, 'quiet');
 }
 
-const watchSkipsStarved: PlantedBug = {
+const watchSkipsStarved: InjectedBug = {
   id: 'watch-skips-starved',
   code: 'W3',
   source: 'etcd #17529',
   versions: 'etcd 3.4, and 3.5 up to 3.5.12',
-  title: 'A slow watcher misses what was compacted',
+  title: 'A slow watcher silently misses compacted events',
   cause:
-    'A watcher that lags behind a compaction can’t be given all its events any more, so it is cancelled. If its channel was full just then, because the client reads slowly, the cancellation found no room; the round went on, moved the watcher to the present revision as if it had been served, and counted it as up to date. The right code leaves it where it is and offers the cancellation again in the next round.',
+    'A watcher that falls behind a compaction cannot receive all its events, so it must be cancelled. If its channel was full because the client reads slowly, the cancellation was dropped. The sync loop then advanced the watcher to the current revision and marked it as synced. The fix leaves the watcher unsynced and retries the cancellation in the next round.',
   guarantee:
-    'The first event of a watch is the first change at or behind the revision it asked for, and none is left out after it, or the watch is cancelled (etcd Watch API, resumable and reliable).',
+    'A watch delivers every change from the requested revision on, or is cancelled (etcd Watch API, resumable and reliable).',
   check: 'watch/resumable',
   missed:
-    'Nothing looks wrong at the server: the watcher is alive, and its events are in order. A controller that mirrors keys keeps objects that were deleted long ago.',
+    'The server sees a live watcher with ordered events. A controller that mirrors keys keeps objects that were deleted long ago.',
   lesson:
-    'A reader that can’t be given everything must be told so, however long it takes to get the word in.',
+    'If a reader will miss events, keep trying to notify it until the notification is delivered.',
   script: {
     schedule: [
-      'A client watches a busy key and reads nothing of its stream, until all of the stream’s room is taken.',
+      'A client watches a busy key and stops reading, until the stream’s buffers are full.',
       'The busy key’s history is compacted, and with it two changes of a quiet key.',
-      'On the same stream, the client watches the quiet key from its first change on: that can’t be served, and there is no room to say so.',
+      'On the same stream, the client watches the quiet key from its first revision. The watch must be cancelled, but the cancellation does not fit in the buffer.',
       'The client reads again, and the quiet key changes.',
     ],
     scenario: {
       name: 'bug-watch-skips-starved',
-      description: 'A client that does not read its stream asks on it for what was compacted.',
+      description: 'A client that is not reading its stream starts a watch at a compacted revision.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 6500,
       workload: (client) => (client.number === 1 ? listen(client) : write(client)),
-      *nemesis(story) {
-        yield* story.untilLeader();
-        yield* story.sleep(400);
-        story.slowClient(1, true);
-        yield* story.sleep(4000);
-        story.slowClient(1, false);
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        yield* nemesis.sleep(400);
+        nemesis.slowClient(1, true);
+        yield* nemesis.sleep(4000);
+        nemesis.slowClient(1, false);
       },
       sometimes: [],
     },
@@ -183,50 +189,50 @@ const watchSkipsStarved: PlantedBug = {
   },
 };
 
-const compactionForgetsRevision: PlantedBug = {
+const compactionForgetsRevision: InjectedBug = {
   id: 'compaction-forgets-revision',
   code: 'W4',
   source: 'etcd #17780',
   versions: 'etcd 3.4 up to 3.4.31, 3.5 up to 3.5.13',
-  title: 'The revision goes back over a restart',
+  title: 'The revision decreases after a restart',
   cause:
-    'A member that starts finds its present revision as the highest that is stored. A compaction up to the present revision removed even that one, if it was a delete; it then lived on only in the mark of a finished compaction. If the member ended after the removal and before that mark, the mark of what was asked for was not consulted, and the member took up its work at an earlier revision than it had told its clients. The right code counts both marks, and keeps a delete at the very revision of the compaction.',
-  guarantee: 'The revision only grows (etcd KV API, revision).',
+    'At startup, a member takes the highest stored revision as its current revision. A compaction at the current revision removed that revision if it was a delete, which left it recorded only in the finished-compaction marker. If the member crashed before writing that marker, it ignored the scheduled-compaction marker and resumed at a lower revision than clients had seen. The fix reads both markers and keeps a tombstone at the compaction revision.',
+  guarantee: 'The revision never decreases (etcd KV API, revision).',
   check: 'history/revisions',
   missed:
-    'The keys and their values are right. A revision that was given to one write is given to another again, which breaks caches, watches and compare-and-swap by revision.',
-  lesson: 'What a deletion proves by having been there must be written down before it is removed.',
+    'Keys and values are correct. But two writes get the same revision, which breaks caches, watches and compare-and-swap by revision.',
+  lesson: 'Before removing a record, persist any state that is derived from it.',
   script: {
     schedule: [
       'A client writes three keys and deletes the last: the newest revision is that of a delete.',
       'It compacts at that revision.',
-      'The member ends when what it removed is on its disk, and that the compaction is done is not.',
-      'It starts again, and the client writes.',
+      'The member crashes after the removals are durable, but before the finished-compaction marker is.',
+      'It restarts, and the client writes.',
     ],
     scenario: {
       name: 'bug-compaction-forgets-revision',
-      description: 'A member ends between the removals of a compaction and the note that they are done.',
+      description: 'A member crashes after a compaction removes revisions and before it is marked as finished.',
       machines: {
         etcd: etcd({
           members: 1,
-          // The removals are done, and committed, in a step of their own.
+          // With this limit the removals are committed in their own batch, before the marker.
           compactionBatchLimit: 4,
         }),
       },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
-        yield* surelyPutAll(client, ['a', 'b', 'c']);
+        yield* putAllUntilOk(client, ['a', 'b', 'c']);
         const deleted = yield* client.etcd.delete(bytes('c'));
         if (deleted.status === 'ok') yield* client.etcd.compact(deleted.response.header.revision);
         yield* client.sleep(500);
-        yield* surelyPut(client, 'a');
+        yield* putUntilOk(client, 'a');
       },
-      *nemesis(story) {
-        story.failpoint(1, 'compactBeforeSetFinishedCompact');
-        yield* story.until(() => story.leader() !== 0, 5000);
-        yield* story.until(() => !story.isUp(1), 5000);
-        story.restart(1);
+      *nemesis(nemesis) {
+        nemesis.failpoint(1, 'compactBeforeSetFinishedCompact');
+        yield* nemesis.until(() => nemesis.leader() !== 0, 5000);
+        yield* nemesis.until(() => !nemesis.isUp(1), 5000);
+        nemesis.restart(1);
       },
       sometimes: [],
     },
@@ -235,20 +241,20 @@ const compactionForgetsRevision: PlantedBug = {
   },
 };
 
-const compactionDropsTombstone: PlantedBug = {
+const compactionDropsTombstone: InjectedBug = {
   id: 'compaction-drops-tombstone',
   code: 'W5',
   source: 'etcd #18089',
   versions: 'etcd 3.4 and 3.5, up to the releases of autumn 2024',
-  title: 'A delete at the compacted revision is gone',
+  title: 'A delete at the compaction revision is lost',
   cause:
-    'A compaction at a revision leaves that revision readable, and a watch may begin there. A key’s history up to it was cut down to the newest put, and a delete was taken for something that leaves nothing to read, so it was removed even if it happened at the very revision of the compaction. The right code drops only deletes from before.',
+    'The compaction revision stays readable, and a watch may start there. Compaction reduced each key’s history to its latest put and removed tombstones, even one at exactly the compaction revision. The fix removes only earlier tombstones.',
   guarantee:
-    'A watch that begins at a revision that is not compacted hears of every change from there on (etcd Watch API, resumable).',
+    'A watch that starts at an uncompacted revision receives every change from there on (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'Reads are right at every revision that may be asked for. Only a watch from exactly that revision misses exactly that event.',
-  lesson: 'What a reader may ask for includes the boundary: “from here on” begins here.',
+    'Reads are correct at every available revision. Only a watch from exactly that revision misses the event.',
+  lesson: 'Test the boundary: “from this revision on” includes this revision.',
   script: {
     schedule: [
       'A client writes a key, deletes it, and writes another.',
@@ -257,16 +263,16 @@ const compactionDropsTombstone: PlantedBug = {
     ],
     scenario: {
       name: 'bug-compaction-drops-tombstone',
-      description: 'A watch begins at the revision of a compaction, which deleted a key.',
+      description: 'A watch starts at the compaction revision, at which a key was deleted.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
         const { etcd } = client;
         const all = { key: bytes('a'), range_end: bytes('z') };
-        yield* surelyPut(client, 'a');
+        yield* putUntilOk(client, 'a');
         const deleted = yield* etcd.delete(bytes('a'));
-        yield* surelyPut(client, 'b');
+        yield* putUntilOk(client, 'b');
         if (deleted.status !== 'ok') return;
         const { revision } = deleted.response.header;
         yield* etcd.compact(revision);
@@ -274,7 +280,7 @@ const compactionDropsTombstone: PlantedBug = {
         yield* etcd.watch({ ...all, start_revision: revision });
         yield* client.sleep(500);
       },
-      nemesis: nothing,
+      nemesis: noFaults,
       sometimes: [],
     },
     seed: '1',
@@ -282,35 +288,35 @@ const compactionDropsTombstone: PlantedBug = {
   },
 };
 
-const restartForgetsTombstone: PlantedBug = {
+const restartForgetsTombstone: InjectedBug = {
   id: 'restart-forgets-tombstone',
   code: 'W6',
   source: 'etcd #19179',
   versions: 'etcd 3.4 and 3.5, up to the releases of early 2025',
-  title: 'A restart loses sight of a delete',
+  title: 'A restart loses a tombstone',
   cause:
-    'A start rebuilds the index of keys from the stored revisions, in order. If a compaction had already removed the puts of a key, the first that is seen of it is its delete; a delete of an unknown key was skipped. The compaction, taken up again, then found a stored delete that no key in the index wants, and removed it, although a watch may begin at it.',
+    'At startup, a member rebuilds the key index from the stored revisions. If an interrupted compaction had removed a key’s puts, the key’s first record was its tombstone, and tombstones of unknown keys were skipped. The resumed compaction then found a tombstone that was not in the index and removed it, although a watch may start at that revision.',
   guarantee:
-    'A watch that begins at a revision that is not compacted hears of every change from there on (etcd Watch API, resumable).',
+    'A watch that starts at an uncompacted revision receives every change from there on (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'The key is gone either way, so all reads are right, and members that were not interrupted keep the delete: only this member’s watchers miss it.',
-  lesson: 'A recovery must cope with everything that an interrupted clean-up can leave behind.',
+    'The key is deleted either way, so all reads are correct. Other members keep the tombstone, and only this member’s watchers miss it.',
+  lesson: 'Recovery must handle every state that an interrupted cleanup can leave.',
   script: {
     schedule: [
-      'A client writes four keys, deletes the first, and writes on.',
+      'A client writes four keys, deletes the first, and writes again.',
       'It compacts at the revision of the delete.',
-      'The member ends when the put of the deleted key is removed, before it has come to the delete.',
-      'It starts again and finishes the compaction; the client watches from the compacted revision on.',
+      'The member crashes after the compaction removes the deleted key’s put, and before it reaches the tombstone.',
+      'It restarts and finishes the compaction. The client watches from the compaction revision.',
     ],
     scenario: {
       name: 'bug-restart-forgets-tombstone',
       description:
-        'A member ends within a compaction that has removed a key’s puts and not looked at its delete.',
+        'A member crashes during a compaction that has removed a key’s puts but not reached its tombstone.',
       machines: {
         etcd: etcd({
           members: 1,
-          // Three revisions a step: the delete comes in the second.
+          // Three revisions per batch, so the tombstone is in the second batch.
           compactionBatchLimit: 3,
         }),
       },
@@ -318,22 +324,22 @@ const restartForgetsTombstone: PlantedBug = {
       durationMs: 5000,
       *workload(client) {
         const { etcd } = client;
-        yield* surelyPutAll(client, ['a', 'b', 'c', 'd']);
+        yield* putAllUntilOk(client, ['a', 'b', 'c', 'd']);
         const deleted = yield* etcd.delete(bytes('a'));
-        yield* surelyPut(client, 'b');
+        yield* putUntilOk(client, 'b');
         if (deleted.status !== 'ok') return;
         const { revision } = deleted.response.header;
         yield* etcd.compact(revision);
         yield* client.sleep(500);
-        yield* surelyPut(client, 'c');
+        yield* putUntilOk(client, 'c');
         yield* etcd.watch({ key: bytes('a'), range_end: bytes('e'), start_revision: revision });
         yield* client.sleep(500);
       },
-      *nemesis(story) {
-        story.failpoint(1, 'compactBeforeSetFinishedCompact');
-        yield* story.until(() => story.leader() !== 0, 5000);
-        yield* story.until(() => !story.isUp(1), 5000);
-        story.restart(1);
+      *nemesis(nemesis) {
+        nemesis.failpoint(1, 'compactBeforeSetFinishedCompact');
+        yield* nemesis.until(() => nemesis.leader() !== 0, 5000);
+        yield* nemesis.until(() => !nemesis.isUp(1), 5000);
+        nemesis.restart(1);
       },
       sometimes: [],
     },
@@ -342,30 +348,30 @@ const restartForgetsTombstone: PlantedBug = {
   },
 };
 
-/** More than the writer gets to. */
+/** A revision that the writer never reaches. */
 const farRevision = 10_000;
 
-const watchFutureRewound: PlantedBug = {
+const watchFutureRewound: InjectedBug = {
   id: 'watch-future-rewound',
   code: 'W7',
   source: 'etcd #20221',
   versions: 'etcd 3.5, and 3.6 up to 3.6.1',
-  title: 'A watch on a future revision gets the past',
+  title: 'A watch on a future revision receives earlier events',
   cause:
-    'A watch may begin at a revision that is still to come; it counts as up to date and waits. When a snapshot replaced the store, it was put among those that read from history like all others, and the round that brought it up to date set the revision it waits for back to the next one. From then on it got every event, long before the revision it had asked for. The right code never lowers what a watcher waits for.',
-  guarantee: 'No event comes from before the revision that a watch asked for (etcd Watch API).',
+    'A watch may start at a future revision, in which case it counts as synced and waits. When a snapshot replaced the store, it became unsynced like all other watchers, and the sync loop reset its start revision to the next revision. It then received every event, long before the revision that it had requested. The fix never lowers a watcher’s start revision.',
+  guarantee: 'A watch receives no event from before its start revision (etcd Watch API).',
   check: 'watch/start-revision',
-  missed: 'The events are real, in order, and come once; the client just had not asked for them.',
-  lesson: 'A request for the future is not a request for the present.',
+  missed: 'The events are real, ordered and unique. The client just did not request them.',
+  lesson: 'Catching up must never move a position backwards.',
   script: {
     schedule: [
-      `A client watches at each of three members from revision ${farRevision} on, which is far away, and another one writes.`,
-      'A follower is cut off from the other members until only a snapshot can bring it back.',
-      'Its watcher must go on waiting.',
+      `One client watches on each of three members from the distant revision ${farRevision}, and a fourth writes.`,
+      'A follower is partitioned until it can catch up only from a snapshot.',
+      'Its watcher must keep waiting.',
     ],
     scenario: behindSnapshot(
       'bug-watch-future-rewound',
-      'A follower with a watcher that waits for the future comes back by a snapshot.',
+      'A follower with a watch on a future revision catches up from a snapshot.',
       farRevision,
     ),
     seed: '1',
@@ -373,23 +379,23 @@ const watchFutureRewound: PlantedBug = {
   },
 };
 
-/** The member’s rounds through history are 100 ms apart: both watches are served by the same one. */
+/** Both watches start at this time, so the same round of the 100 ms sync loop serves them. */
 const bothWatchMs = 3000;
 
-const watchNegativeStart: PlantedBug = {
+const watchNegativeStart: InjectedBug = {
   id: 'watch-negative-start',
   code: 'W8',
   source: 'etcd #20709',
   versions: 'etcd 3.5, and 3.6 up to 3.6.5',
   title: 'A watch from a negative revision starves the others',
   cause:
-    'The revision that a watch begins at came from the client unchecked. A negative one counted as one of the past; but written as the bytes that revisions are stored under it sorts behind all others. The round that serves the watchers of the past reads history once for all of them, from the lowest revision that one of them needs: here it found nothing, and all watchers of the round counted as served.',
+    'The client’s start revision was not validated. A negative revision counted as a past one, but its byte encoding sorts after all stored revisions. The sync loop reads the history once for all unsynced watchers, from the lowest revision that any of them needs. That read found nothing, and all those watchers were marked as synced.',
   guarantee:
-    'The first event of a watch is the first change at or behind the revision it asked for (etcd Watch API, resumable).',
+    'A watch’s first event is the first change at or after its start revision (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'The client with the bad request notices little. It is the others, on other streams, whose watches begin with a gap.',
-  lesson: 'What comes from outside is checked at the door, before it shares anything with others.',
+    'The client that sent the bad request notices little. Other clients, on other streams, get watches that start with a gap.',
+  lesson: 'Validate input at the entry point, before it can affect shared state.',
   script: {
     schedule: [
       'A client writes a key three times.',
@@ -403,15 +409,15 @@ const watchNegativeStart: PlantedBug = {
       clients: 2,
       durationMs: 5000,
       *workload(client) {
-        if (client.number === 2) yield* surelyPutAll(client, ['a', 'a', 'a']);
+        if (client.number === 2) yield* putAllUntilOk(client, ['a', 'a', 'a']);
         const nowMs = Math.floor((yield* client.etcd.now()) / 1_000_000);
         yield* client.sleep(bothWatchMs - nowMs);
         yield* client.etcd.watch({ key: bytes('a'), start_revision: client.number === 1 ? -1 : 2 });
         yield* client.sleep(500);
-        if (client.number === 2) yield* surelyPut(client, 'a');
+        if (client.number === 2) yield* putUntilOk(client, 'a');
         yield* client.sleep(500);
       },
-      nemesis: nothing,
+      nemesis: noFaults,
       sometimes: [],
     },
     seed: '1',
@@ -419,36 +425,36 @@ const watchNegativeStart: PlantedBug = {
   },
 };
 
-const watchStartsLate: PlantedBug = {
+const watchStartsLate: InjectedBug = {
   id: 'watch-starts-late',
   code: null,
   source: 'none',
   versions: 'none',
   title: 'A watch misses its first event',
-  cause: 'A watcher that begins in the past reads history from behind the revision it asked for.',
+  cause: 'A watcher that starts in the past reads the history from after its start revision.',
   guarantee:
-    'The first event is the first one at or behind the revision that was asked for (etcd API, resumable).',
+    'The first event is the first one at or after the start revision (etcd API, resumable).',
   check: 'watch/resumable',
-  missed: 'The events that come are all right.',
-  lesson: 'The first event is part of the answer.',
+  missed: 'The events that do arrive are correct.',
+  lesson: 'The start revision is inclusive.',
   script: null,
 };
 
-const watchSplitsRevision: PlantedBug = {
+const watchSplitsRevision: InjectedBug = {
   id: 'watch-splits-revision',
   code: null,
   source: 'none',
   versions: 'none',
-  title: 'A revision’s events come in two answers',
-  cause: 'The events of one txn are handed to the client an answer each.',
-  guarantee: 'The events of one revision come in one answer (etcd API, atomic).',
+  title: 'One revision’s events are split across responses',
+  cause: 'Each event of a txn is sent in a separate response.',
+  guarantee: 'All events of one revision arrive in one response (etcd API, atomic).',
   check: 'watch/atomic',
-  missed: 'All events come, once, and in order.',
-  lesson: 'A transaction is one revision, for those who watch as well.',
+  missed: 'All events arrive, once and in order.',
+  lesson: 'A transaction must be atomic for watchers too.',
   script: null,
 };
 
-export const watchBugs: readonly PlantedBug[] = [
+export const watchBugs: readonly InjectedBug[] = [
   watchProgressOvertakes,
   watchBackInTime,
   watchSkipsStarved,

@@ -1,7 +1,7 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
-import { authChurn as workload, authWindDownMs, judgeAuth } from '../workloads/auth.ts';
+import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 
 function tried({ notes }: Observed, succeeded: boolean): boolean {
   return notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded === succeeded);
@@ -10,29 +10,29 @@ function tried({ notes }: Observed, succeeded: boolean): boolean {
 export const authChurn: EtcdScenario = {
   name: 'auth-churn',
   description:
-    'Permissions are given and taken while users read and write, and while members crash and are cut off: nobody sees what is not his.',
+    'Permissions are granted and revoked while users read and write, and members crash and are partitioned. No user may access a key without permission.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
   workload: workload(),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(300, 2500);
-      const member = story.random.pick(story.members);
-      if (story.random.chance(1, 2)) yield* story.bounce(member, story.random.between(50, 2000));
+      yield* nemesis.sleepBetween(300, 2500);
+      const member = nemesis.random.pick(nemesis.members);
+      if (nemesis.random.chance(1, 2)) yield* nemesis.bounce(member, nemesis.random.between(50, 2000));
       else {
-        story.isolate(member);
-        yield* story.sleepBetween(300, 3000);
-        story.heal();
+        nemesis.isolate(member);
+        yield* nemesis.sleepBetween(300, 3000);
+        nemesis.heal();
       }
     }
   },
   windDownMs: authWindDownMs,
-  check: judgeAuth,
+  check: checkAuthAttempts,
   sometimes: [
-    { goal: 'somebody did what he was allowed to', when: (observed) => tried(observed, true) },
-    { goal: 'somebody was refused what he was not', when: (observed) => tried(observed, false) },
+    { goal: 'a permitted request succeeded', when: (observed) => tried(observed, true) },
+    { goal: 'a forbidden request was denied', when: (observed) => tried(observed, false) },
     { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

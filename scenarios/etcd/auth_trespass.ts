@@ -3,13 +3,15 @@ import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissio
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { authChurn, authWindDownMs, judgeAuth, userPassword } from '../workloads/auth.ts';
-import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';
+import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
-/** The last client; before it come root and the users. */
+/** The last client. The earlier ones are root and the users. */
 const leaseHolder = 6;
 
-/** Root holds leases, too: the members revoke them in root's name. */
+/**
+ * Holds leases as root, to exercise revocation with auth enabled: the leader revokes expired leases as root.
+ */
 function* holdLeases(client: WorkloadClient): Script {
   while ((yield* client.etcd.authenticate(bytes('root'), userPassword)).status !== 'ok') {
     if (client.over) return;
@@ -23,39 +25,39 @@ const churn = authChurn({ trespass: true, quietMs: leaseWindDownMs });
 export const authTrespass: EtcdScenario = {
   name: 'auth-trespass',
   description:
-    'Users try every way to keys that are not theirs, by open ranges, watches, previous pairs and nested txns, while permissions come and go, members come back by snapshots, and leases end.',
+    'Users try to reach forbidden keys through open ranges, watches, previous values and nested txns, while permissions change, members install snapshots and leases expire.',
   machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }) },
   clients: leaseHolder,
   durationMs: 20_000,
   workload: (client) => (client.number === leaseHolder ? holdLeases(client) : churn(client)),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(500, 2500);
-      const leader = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(500, 2500);
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const away = story.random.pick(story.others(leader));
-      story.isolate(away);
-      yield* story.until(() => story.commitIndex(leader) > story.commitIndex(away) + 50, 4000);
-      story.heal();
-      yield* story.untilCaughtUp(away, 2000);
-      const what = story.random.below(4);
-      const now = story.leader();
-      if (what < 2 && now !== 0) yield* story.admin('moveLeader', away, now);
-      else if (what === 2) yield* story.bounce(story.random.pick(story.members), 300);
+      const away = nemesis.random.pick(nemesis.others(leader));
+      nemesis.isolate(away);
+      yield* nemesis.until(() => nemesis.commitIndex(leader) > nemesis.commitIndex(away) + 50, 4000);
+      nemesis.heal();
+      yield* nemesis.untilCaughtUp(away, 2000);
+      const what = nemesis.random.below(4);
+      const now = nemesis.leader();
+      if (what < 2 && now !== 0) yield* nemesis.admin('moveLeader', away, now);
+      else if (what === 2) yield* nemesis.bounce(nemesis.random.pick(nemesis.members), 300);
     }
   },
   windDownMs: authWindDownMs + leaseWindDownMs,
-  check: (observed) => [...judgeAuth(observed), ...judgeLeases(observed)],
+  check: (observed) => [...checkAuthAttempts(observed), ...checkLeaseHolders(observed)],
   sometimes: [
     {
-      goal: 'somebody did what he was allowed to',
+      goal: 'a permitted request succeeded',
       when: ({ notes }) =>
         notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded),
     },
     { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
     {
-      goal: 'a member came back by a snapshot',
+      goal: 'a member caught up from a snapshot',
       when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     },
     { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },

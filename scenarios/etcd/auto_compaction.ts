@@ -8,11 +8,17 @@ import { noted } from '../workloads/traffic.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 
 const retentionMs = 2000;
-/** Once all is well. A member that has just started looks at the revision for a whole period first. */
+/**
+ * The deadline for a compaction once faults have stopped. A newly started member first samples the revision
+ * for a full period.
+ */
 const dueMs = 5 * retentionMs;
 
-/** It writes twice, and reads the first of the two until that is gone. Nobody else may write for long: then a compaction that is lost is missed. */
-function* historian(client: WorkloadClient): Script {
+/**
+ * Writes a key twice, then reads the first revision until it is compacted. Other clients must not keep
+ * writing, or a later compaction would hide a lost one.
+ */
+function* probeRetention(client: WorkloadClient): Script {
   const { etcd } = client;
   const key = bytes(`c${client.number}`);
   for (let count = 1; !client.over; count++) {
@@ -41,49 +47,49 @@ function* untilCompacted(client: WorkloadClient, revision: number, calledNs: num
 
 interface Retention {
   readonly revision: number;
-  /** Absent if it was never compacted. */
+  /** How long the revision stayed readable. Absent if it was never compacted. */
   readonly keptMs?: number;
 }
 
 function describe({ revision, keptMs }: Retention): StructuredMessage {
   return keptMs === undefined
-    ? msg('retention/never-compacted', 'revision {revision} is never compacted', { revision })
-    : msg('retention/compacted-early', 'revision {revision} is gone after {keptMs} ms', { revision, keptMs });
+    ? msg('retention/never-compacted', 'revision {revision} was never compacted', { revision })
+    : msg('retention/compacted-early', 'revision {revision} was compacted after only {keptMs} ms', { revision, keptMs });
 }
 
 export const autoCompaction: EtcdScenario = {
   name: 'auto-compaction',
   description:
-    'The leader compacts by itself what is older than two seconds, while it is cut off, hands over or crashes: no sooner, and in the end all of it.',
+    'The leader automatically compacts history older than 2 s, during partitions, leadership transfers and crashes. Every old revision must be compacted, and none too early.',
   machines: { etcd: etcd({ members: 3, autoCompaction: { mode: 'periodic', ms: retentionMs } }) },
   clients: 2,
   durationMs: 30_000,
   windDownMs: 3 * dueMs,
-  workload: historian,
-  *nemesis(story) {
+  workload: probeRetention,
+  *nemesis(nemesis) {
     for (;;) {
-      yield* story.sleepBetween(500, 3000);
-      const leader = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(500, 3000);
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const member = story.random.pick(story.members);
-      if (story.random.chance(1, 4)) yield* story.bounce(member, story.random.between(50, 1000));
-      story.isolate(member);
-      // While it waits for one who hears nothing, it drops all that is proposed.
-      story.ask('moveLeader', member, leader);
-      yield* story.sleepBetween(200, 1500);
-      story.heal();
+      const member = nemesis.random.pick(nemesis.members);
+      if (nemesis.random.chance(1, 4)) yield* nemesis.bounce(member, nemesis.random.between(50, 1000));
+      nemesis.isolate(member);
+      // While a transfer to an unreachable member is pending, the leader drops all proposals.
+      nemesis.sendAdmin('moveLeader', member, leader);
+      yield* nemesis.sleepBetween(200, 1500);
+      nemesis.heal();
     }
   },
   check: ({ notes }) => [
     {
       id: 'etcd/history-retention',
       guarantee:
-        'A revision can be read for as long as history is to be kept, and is compacted when a newer one is that old (etcd: --auto-compaction-retention).',
+        'A revision stays readable for the retention period, and is compacted once a newer revision is that old (etcd: --auto-compaction-retention).',
       detail: msg('retention/checked', '{revisions} revisions', { revisions: notes.length }),
       violations: notes
         .filter(({ topic }) => topic === 'wrong')
         .map(({ data, ns }) => ({ ...describe(data as Retention), atNs: ns })),
     },
   ],
-  sometimes: [noted('a revision was compacted unasked', 'compacted')],
+  sometimes: [noted('a revision was compacted automatically', 'compacted')],
 };

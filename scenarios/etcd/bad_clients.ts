@@ -4,24 +4,27 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
-import { judgeUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
+import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
 
 const clients = 10;
-const vanished = 'a client vanished with a call under way, a lease and a watch';
+const vanished = 'a client vanished with a request in flight, a lease and a watch';
 const leftBehind = 'left/';
 
-/** Every third client vanishes, every third reads nothing, and the others are ordinary. The last one sees what is left behind. */
+/**
+ * A third of the clients are ordinary, a third vanish, and a third stop reading. The last client watches for
+ * cleanup.
+ */
 const workloads: readonly Workload[] = [
   undisturbed(mixedRegisters),
   leaveOpen,
   etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 20 }),
 ];
 
-/** Holds a key by a lease that it renews, watches, and asks all the time. */
+/** Keeps a lease alive, opens a watch, and keeps writing a key attached to the lease. */
 function* leaveOpen(client: WorkloadClient): Script {
   const { etcd, number } = client;
   let granted = yield* etcd.leaseGrant(2);
-  // Before there is a leader nobody grants any.
+  // Grants fail until a leader is elected.
   while (granted.status !== 'ok') {
     yield* client.sleep(100);
     granted = yield* etcd.leaseGrant(2);
@@ -35,24 +38,25 @@ function* leaveOpen(client: WorkloadClient): Script {
   }
 }
 
-/** Notes each key that went with the lease of its client. */
-function* inherit(client: WorkloadClient): Script {
+/** Logs each key that is deleted because its client's lease expired. */
+function* watchCleanup(client: WorkloadClient): Script {
   const watch = yield* client.etcd.watch(prefixRange(bytes(leftBehind)));
   for (;;) {
-    const answer = yield* watch.next(10_000);
-    if (answer?.kind !== 'events') continue;
-    for (const { type, kv } of answer.events) if (type === 'DELETE') client.note('inherited', kv.key);
+    const response = yield* watch.next(10_000);
+    if (response?.kind !== 'events') continue;
+    for (const { type, kv } of response.events) if (type === 'DELETE') client.note('inherited', kv.key);
   }
 }
 
 export const badClients: EtcdScenario = {
   name: 'bad-clients',
   description:
-    'Some clients ask and ask and never read an answer; others vanish with a call under way, a lease that they kept and a watch that they read. Members clean up behind them, and nobody else notices.',
+    'Some clients send requests but never read the responses. Others vanish with a request in flight, a lease and a watch. Members must clean up without affecting other clients.',
   machines: {
     etcd: etcd({
       members: 3,
-      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
+      // This scenario checks that requests succeed promptly, which requires etcd's default knobs and no
+      // crashes.
       knobs: {},
       triggeredFaults: false,
     }),
@@ -60,29 +64,29 @@ export const badClients: EtcdScenario = {
   clients,
   durationMs: 15_000,
   workload: (client) =>
-    client.number === clients ? inherit(client) : (workloads[client.number % 3] as Workload)(client),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    for (let client = 2; client <= story.clientCount; client += 3) {
-      story.call(client, { kind: 'watch', key: '', prefix: true });
-      yield* story.sleepBetween(10, 1000);
-      story.deafClient(client);
+    client.number === clients ? watchCleanup(client) : (workloads[client.number % 3] as Workload)(client),
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    for (let client = 2; client <= nemesis.clientCount; client += 3) {
+      nemesis.call(client, { kind: 'watch', key: '', prefix: true });
+      yield* nemesis.sleepBetween(10, 1000);
+      nemesis.deafClient(client);
     }
-    yield* story.sleep(1000);
-    for (let client = 1; client < clients && client <= story.clientCount; client += 3) {
-      yield* story.sleepBetween(100, 2500);
-      if (yield* story.until(() => story.vanish(client), 1000)) story.reached(vanished);
+    yield* nemesis.sleep(1000);
+    for (let client = 1; client < clients && client <= nemesis.clientCount; client += 3) {
+      yield* nemesis.sleepBetween(100, 2500);
+      if (yield* nemesis.until(() => nemesis.vanish(client), 1000)) nemesis.reached(vanished);
     }
   },
-  check: judgeUndisturbed,
+  check: checkUndisturbed,
   sometimes: [
     { goal: vanished },
     {
-      goal: 'a key went with the lease of a client that had vanished',
+      goal: 'a key was deleted when a vanished client’s lease expired',
       when: ({ notes }) => notes.some(({ topic }) => topic === 'inherited'),
     },
     {
-      goal: 'a client that reads nothing gave up on an answer',
+      goal: 'a request timed out on a client that had stopped reading',
       when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],

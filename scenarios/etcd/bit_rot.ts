@@ -1,36 +1,36 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const refused = 'a member found its log damaged and refused to start';
-const replaced = 'a member whose log was damaged got an empty disk, and stayed down';
-const went = 'the others went on without it';
+const refused = 'a member found its log corrupt and refused to start';
+const replaced = 'a member with a corrupt log got an empty disk and stayed down';
+const progressed = 'the other members kept committing without the corrupt one';
 
 export const bitRot: EtcdScenario = {
   name: 'bit-rot',
   description:
-    'A bit of a follower’s log flips. At its next start the member finds it and refuses; its disk is replaced, and it stays down: under its old id it must not come back without what it had acknowledged.',
+    'A bit flips in a follower’s log, and the member refuses to restart. Its disk is replaced, but it stays down: it must not rejoin under its old id without the entries it acknowledged.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      yield* story.untilLeader();
-      yield* story.sleepBetween(300, 3000);
-      const followers = story.followers().filter((member) => story.isUp(member));
-      const [victim = 1] = story.some(1, followers);
-      if (story.rotDisk(victim)) {
-        yield* story.sleepBetween(0, 2000);
-        yield* story.bounce(victim, story.random.between(50, 1000));
-        if (yield* story.until(() => !story.isUp(victim), 2000)) story.reached(refused);
-        if (story.wipeDisk(victim) && !story.restart(victim)) story.reached(replaced);
-        const before = story.commitIndex(story.leader());
-        if (yield* story.until(() => story.commitIndex(story.leader()) > before, 5000)) story.reached(went);
+      yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(300, 3000);
+      const followers = nemesis.followers().filter((member) => nemesis.isUp(member));
+      const [victim = 1] = nemesis.some(1, followers);
+      if (nemesis.rotDisk(victim)) {
+        yield* nemesis.sleepBetween(0, 2000);
+        yield* nemesis.bounce(victim, nemesis.random.between(50, 1000));
+        if (yield* nemesis.until(() => !nemesis.isUp(victim), 2000)) nemesis.reached(refused);
+        if (nemesis.wipeDisk(victim) && !nemesis.restart(victim)) nemesis.reached(replaced);
+        const before = nemesis.commitIndex(nemesis.leader());
+        if (yield* nemesis.until(() => nemesis.commitIndex(nemesis.leader()) > before, 5000)) nemesis.reached(progressed);
       } else {
-        // No further log may be damaged. The members that are left take turns in being down.
-        yield* story.bounce(victim, story.random.between(50, 1500));
+        // The fault atlas allows no more corruption, so restart the remaining members in turn.
+        yield* nemesis.bounce(victim, nemesis.random.between(50, 1500));
       }
     }
   },
-  sometimes: [{ goal: refused }, { goal: replaced }, { goal: went }],
+  sometimes: [{ goal: refused }, { goal: replaced }, { goal: progressed }],
 };

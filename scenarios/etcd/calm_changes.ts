@@ -1,48 +1,48 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { expectingAnswers, judgeAnswers } from '../workloads/answers.ts';
+import { withResponseTiming, checkPromptResponses } from '../workloads/response_times.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const grown = 'a machine became a voter';
-const alone = 'a cluster of two became one of one';
+const alone = 'a two-member cluster shrank to one member';
 
 export const calmChanges: EtcdScenario = {
   name: 'calm-changes',
-  description: 'Machines join and leave a small cluster that one client uses at leisure; nothing ever fails.',
+  description: 'Members join and leave a small cluster with one lightly loaded client and no faults.',
   machines: {
     etcd: etcd({
       members: 1,
       spares: 5,
-      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds.
+      // This scenario checks that requests succeed promptly, which requires etcd's default knobs.
       knobs: {},
       triggeredFaults: false,
     }),
   },
   clients: 1,
   durationMs: 40_000,
-  // Members that are far from each other: a change takes as long as a request of the client's.
+  // High latency, so that a membership change takes about as long as a client request.
   links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 5 * nsPerMs },
-  workload: expectingAnswers(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
-  *nemesis(story) {
-    // Clients talk to these: they stay, or a client whose member left would wait until it had found another.
-    const founders = story.members;
-    yield* story.untilLeader();
+  workload: withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
+  *nemesis(nemesis) {
+    // The initial members are never removed. Clients connect to them, and would have to wait for a failover.
+    const initialMembers = nemesis.members;
+    yield* nemesis.untilLeader();
     for (;;) {
-      // Changes are taken only when all voters have been connected for 5 s.
-      yield* story.sleepBetween(5500, 7000);
-      const [spare] = story.spares;
-      const guests = story.followers().filter((member) => !founders.includes(member));
-      const [follower] = story.some(1, guests);
-      const isSmall = story.members.length < founders.length + 2;
-      const grows = follower === undefined || (isSmall && story.random.chance(1, 3));
+      // etcd accepts a membership change only after all voters have been connected for 5 s.
+      yield* nemesis.sleepBetween(5500, 7000);
+      const [spare] = nemesis.spares;
+      const addedMembers = nemesis.followers().filter((member) => !initialMembers.includes(member));
+      const [follower] = nemesis.some(1, addedMembers);
+      const isSmall = nemesis.members.length < initialMembers.length + 2;
+      const grows = follower === undefined || (isSmall && nemesis.random.chance(1, 3));
       if (grows && spare !== undefined) {
-        if ((yield* story.addMember(spare)) === 'ok') story.reached(grown);
+        if ((yield* nemesis.addMember(spare)) === 'ok') nemesis.reached(grown);
       } else if (follower !== undefined) {
-        const removed = yield* story.admin('removeMember', follower, story.leader());
-        if (removed === 'ok' && story.members.length === 1) story.reached(alone);
+        const removed = yield* nemesis.admin('removeMember', follower, nemesis.leader());
+        if (removed === 'ok' && nemesis.members.length === 1) nemesis.reached(alone);
       }
     }
   },
   sometimes: [{ goal: grown }, { goal: alone }],
-  check: judgeAnswers,
+  check: checkPromptResponses,
 };

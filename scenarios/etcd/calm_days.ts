@@ -1,26 +1,26 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const wentOn = 'a member was restarted, and the cluster went on';
+const progressed = 'a member restarted, and the cluster kept committing';
 
-/** What `detcd import` runs unless told otherwise: it needs no member but one. */
+/** The default scenario of `detcd import`. It works with any cluster size, including one member. */
 export const calmDays: EtcdScenario = {
   name: 'calm-days',
-  description: 'All is well, but for a member that is restarted now and then, one at a time.',
+  description: 'A healthy cluster in which one member at a time is occasionally restarted.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(1500, 4000);
-      const [member = 1] = story.some(1);
-      const before = story.commitIndex(member);
-      yield* story.bounce(member, story.random.between(50, 400), story.random.chance(1, 2) ? 'keep' : 'drop');
-      yield* story.untilLeader();
-      if (yield* story.until(() => story.commitIndex(member) > before, 5000)) story.reached(wentOn);
+      yield* nemesis.sleepBetween(1500, 4000);
+      const [member = 1] = nemesis.some(1);
+      const before = nemesis.commitIndex(member);
+      yield* nemesis.bounce(member, nemesis.random.between(50, 400), nemesis.random.chance(1, 2) ? 'keep' : 'drop');
+      yield* nemesis.untilLeader();
+      if (yield* nemesis.until(() => nemesis.commitIndex(member) > before, 5000)) nemesis.reached(progressed);
     }
   },
-  sometimes: [{ goal: wentOn }],
+  sometimes: [{ goal: progressed }],
 };

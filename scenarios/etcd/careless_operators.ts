@@ -8,10 +8,13 @@ import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
 
-/** Members from this number on have no machine. They come as learners and never catch up, so the quorum stays as it is. */
+/**
+ * Member numbers from here on have no machine. They are added as learners and never catch up, so the quorum
+ * is unaffected.
+ */
 const firstAbsent = 100;
 
-/** It asks any member for anything, about members that are there, have gone, or never were. */
+/** Sends random admin requests to random members, about members that exist, were removed or never existed. */
 function* operator(client: WorkloadClient): Script {
   const { etcd, random } = client;
   let absent = firstAbsent;
@@ -21,18 +24,18 @@ function* operator(client: WorkloadClient): Script {
     client.note(outcome.status === 'ok' ? request.kind : outcome.message, {});
     if (request.kind === 'member_remove' && random.chance(1, 3)) absent++;
     yield* client.sleep(random.between(20, 300));
-    // In each turn: an alarm may come late, or its end may be lost.
+    // Disarm on every iteration, because an alarm may be raised late or a disarm request may be lost.
     yield* disarm(client);
   }
-  // One that was given up may still be raised.
+  // An alarm request that timed out may still take effect.
   for (let quiet = 0; quiet < 5; yield* client.sleep(500)) quiet = (yield* disarm(client)) ? quiet + 1 : 0;
 }
 
 function anyChange({ random, members }: WorkloadClient, nearAbsent: number): ClientRequest {
   const absent = (): number => random.between(Math.max(firstAbsent, nearAbsent - 2), nearAbsent + 1);
-  const anybody = (): number => (random.chance(1, 2) ? absent() : random.between(1, members));
-  const ID = BigInt(anybody());
-  const peerURLs = [bytes(`http://n${anybody()}:${random.pick([2380, 2380, 2381])}`)];
+  const anyMember = (): number => (random.chance(1, 2) ? absent() : random.between(1, members));
+  const ID = BigInt(anyMember());
+  const peerURLs = [bytes(`http://n${anyMember()}:${random.pick([2380, 2380, 2381])}`)];
   if (random.chance(1, 8))
     return random.pick<ClientRequest>([
       { kind: 'move_leader', move_leader: { targetID: ID } },
@@ -49,7 +52,7 @@ function anyChange({ random, members }: WorkloadClient, nearAbsent: number): Cli
   ]);
 }
 
-/** True: there was none. */
+/** Disarms all alarms. Returns true if none was active. */
 function* disarm({ etcd }: WorkloadClient): Script<boolean> {
   const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
   if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return false;
@@ -59,7 +62,7 @@ function* disarm({ etcd }: WorkloadClient): Script<boolean> {
   return alarms.length === 0;
 }
 
-/** Ordinary traffic, which ends with the load: the run waits for all clients. */
+/** Ordinary traffic that stops when the load phase ends, because the run waits for all clients. */
 function* user(client: WorkloadClient): Script {
   const script = etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 50 })(
     client,
@@ -70,23 +73,23 @@ function* user(client: WorkloadClient): Script {
 export const carelessOperators: EtcdScenario = {
   name: 'careless-operators',
   description:
-    'Two operators add learners that never come, give members each other’s addresses, promote voters and raise alarms, while members crash: what makes no sense is refused.',
+    'Two operators add learners that never start, assign conflicting addresses, promote voters and raise alarms while members crash. Invalid requests must be rejected.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
   windDownMs: 30_000,
   workload: roles([{ clients: 2, workload: operator }], user),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      // Members are added only when all voters have been connected for 5 s.
-      yield* story.sleepBetween(7000, 12_000);
-      yield* story.bounce(story.random.pick(story.members), story.random.between(50, 3000));
+      // etcd adds a member only after all voters have been connected for 5 s.
+      yield* nemesis.sleepBetween(7000, 12_000);
+      yield* nemesis.bounce(nemesis.random.pick(nemesis.members), nemesis.random.between(50, 3000));
     }
   },
   sometimes: [
-    noted('a member got another address', 'member_update'),
-    noted('a learner that never came was removed', 'member_remove'),
-    noted('an address that was taken was refused', errors.peerUrlExists.message),
-    noted('a second learner was refused', errors.tooManyLearners.message),
+    noted('a member’s address was updated', 'member_update'),
+    noted('a learner that never started was removed', 'member_remove'),
+    noted('a duplicate address was rejected', errors.peerUrlExists.message),
+    noted('a second learner was rejected', errors.tooManyLearners.message),
   ],
 };

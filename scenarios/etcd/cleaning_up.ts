@@ -7,7 +7,7 @@ import { roles } from '../workloads/traffic.ts';
 const prefix = 'log/';
 const all = prefixRange(bytes(prefix));
 
-/** A client that writes a few keys, deletes some of them, and gives up the history behind the last delete. */
+/** Writes a few keys, deletes some of them, and compacts at the revision of the last delete. */
 function cleaner(): Workload {
   return function* clean(client): Script {
     const { etcd, random } = client;
@@ -27,14 +27,14 @@ function cleaner(): Workload {
   };
 }
 
-/** Clients that want to hear everything that can still be heard: they begin where the history begins now. */
+/** Watches from the oldest revision that is still available. */
 function lateReaders(): Workload {
   return function* read(client): Script {
-    for (;;) yield* readFromTheEdge(client);
+    for (;;) yield* watchFromCompaction(client);
   };
 }
 
-function* readFromTheEdge(client: WorkloadClient): Script {
+function* watchFromCompaction(client: WorkloadClient): Script {
   const { etcd, random } = client;
   const probe = yield* etcd.watch({ ...all, start_revision: 1 });
   const first = yield* probe.next(300);
@@ -46,8 +46,8 @@ function* readFromTheEdge(client: WorkloadClient): Script {
   yield* watch.cancel();
 }
 
-/** A client that writes now and then, so that there is something behind the cleaner's deletes. */
-function diarist(): Workload {
+/** Writes occasionally, so that some revisions follow the cleaner's deletes. */
+function backgroundWriter(): Workload {
   return function* write(client): Script {
     for (let count = 1; ; count++) {
       yield* client.sleep(client.random.between(100, 800));
@@ -56,7 +56,7 @@ function diarist(): Workload {
   };
 }
 
-const midway = 'a member ended between the first removals of a compaction and its end';
+const midway = 'a member crashed partway through the removals of a compaction';
 
 const sites = [
   'compactAfterCommitScheduledCompact',
@@ -68,11 +68,11 @@ const sites = [
 export const cleaningUp: EtcdScenario = {
   name: 'cleaning-up',
   description:
-    'A client deletes keys and gives up the history behind its last delete; others watch from exactly there, and members end in the middle of the removals.',
+    'A client deletes keys and compacts at its last delete. Other clients watch from exactly that revision, and members crash during the compaction.',
   machines: {
     etcd: etcd({
       members: 3,
-      // A few revisions a step, so that a compaction takes several commits.
+      // Small batches, so that a compaction takes several commits.
       compactionBatchLimit: 3,
     }),
   },
@@ -81,21 +81,21 @@ export const cleaningUp: EtcdScenario = {
   workload: roles(
     [
       { clients: 1, workload: cleaner() },
-      { clients: 1, workload: diarist() },
+      { clients: 1, workload: backgroundWriter() },
     ],
     lateReaders(),
   ),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(100, 800);
-      const member = story.random.pick(story.members);
-      story.failpoint(member, story.random.pick(sites), story.random.below(3));
-      if (!(yield* story.until(() => !story.isUp(member), 3000))) continue;
-      story.reached(midway);
-      yield* story.sleepBetween(50, 500);
-      story.restart(member);
-      yield* story.untilCaughtUp(member, 2000);
+      yield* nemesis.sleepBetween(100, 800);
+      const member = nemesis.random.pick(nemesis.members);
+      nemesis.failpoint(member, nemesis.random.pick(sites), nemesis.random.below(3));
+      if (!(yield* nemesis.until(() => !nemesis.isUp(member), 3000))) continue;
+      nemesis.reached(midway);
+      yield* nemesis.sleepBetween(50, 500);
+      nemesis.restart(member);
+      yield* nemesis.untilCaughtUp(member, 2000);
     }
   },
   sometimes: [

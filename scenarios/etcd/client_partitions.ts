@@ -1,37 +1,37 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const withoutLeader = 'clients that could not reach the leader wrote by way of its followers';
+const withoutLeader = 'clients that could not reach the leader wrote through its followers';
 const byOne = 'clients that could reach only one member wrote';
-const alone = 'clients that could reach nobody gave up, and the members were none the worse';
+const alone = 'clients could reach no member, and the leader was unaffected';
 
 export const clientPartitions: EtcdScenario = {
   name: 'client-partitions',
   description:
-    'The members hear each other well, but clients lose some of them: only the leader, all but one, or all.',
+    'The members stay connected to each other, but clients are partitioned from the leader, from all members but one, or from all.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      const leader = yield* story.untilLeader();
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const [reached = 1] = story.some(1);
-      const [lost, goal] = story.random.pick([
+      const [reached = 1] = nemesis.some(1);
+      const [lost, goal] = nemesis.random.pick([
         [[leader], withoutLeader],
-        [story.others(reached), byOne],
-        [story.members, alone],
+        [nemesis.others(reached), byOne],
+        [nemesis.members, alone],
       ] as const);
-      const before = story.commitIndex(leader);
-      story.cutOffClients(lost);
-      yield* story.sleepBetween(1500, 4000);
-      const isWritten = story.commitIndex(leader) > before + 5;
-      const isLeading = story.leader() === leader;
-      if (goal === alone ? isLeading : isWritten && isLeading) story.reached(goal);
-      story.heal();
-      yield* story.sleepBetween(200, 1000);
+      const before = nemesis.commitIndex(leader);
+      nemesis.partitionClients(lost);
+      yield* nemesis.sleepBetween(1500, 4000);
+      const isWritten = nemesis.commitIndex(leader) > before + 5;
+      const isLeading = nemesis.leader() === leader;
+      if (goal === alone ? isLeading : isWritten && isLeading) nemesis.reached(goal);
+      nemesis.heal();
+      yield* nemesis.sleepBetween(200, 1000);
     }
   },
   sometimes: [
@@ -39,7 +39,7 @@ export const clientPartitions: EtcdScenario = {
     { goal: byOne },
     { goal: alone },
     {
-      goal: 'a client did not learn what became of its write',
+      goal: 'a write had an unknown outcome',
       when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],

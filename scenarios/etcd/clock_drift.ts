@@ -1,49 +1,49 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
-const fastLed = 'a member whose clock ran fast led and kept the leases';
-const slowLed = 'a member whose clock ran slow led and kept the leases';
+const fastLed = 'a leader with a fast clock managed the leases';
+const slowLed = 'a leader with a slow clock managed the leases';
 
-/** A fifth too fast or too slow; the clients and the checks know that bound. */
+/** Up to 20% fast or slow. The clients and the checks allow for this bound. */
 const driftPpmMax = 200_000;
 
-/** Whoever leads is given a clock that is as wrong as may be, and keeps it for some seconds. */
-function* driftLeader(story: EtcdNemesis): Script {
-  const leader = yield* story.untilLeader();
+/** Gives the current leader the maximum clock drift for a few seconds. */
+function* driftLeader(nemesis: EtcdNemesis): Script {
+  const leader = yield* nemesis.untilLeader();
   if (leader === 0) return;
-  const ppm = story.random.chance(1, 2) ? driftPpmMax : -driftPpmMax;
-  story.clockDrift(leader, ppm);
-  yield* story.sleepBetween(2000, 6000);
-  if (story.leader() === leader) story.reached(ppm > 0 ? fastLed : slowLed);
+  const ppm = nemesis.random.chance(1, 2) ? driftPpmMax : -driftPpmMax;
+  nemesis.clockDrift(leader, ppm);
+  yield* nemesis.sleepBetween(2000, 6000);
+  if (nemesis.leader() === leader) nemesis.reached(ppm > 0 ? fastLed : slowLed);
 }
 
-function* bounceLeader(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  if (leader !== 0) yield* story.bounce(leader, story.random.between(50, 1500));
+function* bounceLeader(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  if (leader !== 0) yield* nemesis.bounce(leader, nemesis.random.between(50, 1500));
 }
 
 export const clockDrift: EtcdScenario = {
   name: 'clock-drift',
   description:
-    'Every clock runs at a speed of its own, up to a fifth too fast or too slow, and leaders are replaced: leases end no sooner than the fastest clock allows.',
+    'Clocks run up to 20% fast or slow while leaders change. No lease may expire earlier than the fastest clock allows.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 25_000,
   workload: leaseHolders({ clockFastPpm: driftPpmMax }),
-  *nemesis(story) {
-    story.driftClocks(driftPpmMax);
+  *nemesis(nemesis) {
+    nemesis.driftClocks(driftPpmMax);
     for (;;) {
-      yield* driftLeader(story);
-      if (story.random.chance(1, 2)) yield* bounceLeader(story);
-      if (story.random.chance(1, 4)) story.driftClocks(driftPpmMax);
+      yield* driftLeader(nemesis);
+      if (nemesis.random.chance(1, 2)) yield* bounceLeader(nemesis);
+      if (nemesis.random.chance(1, 4)) nemesis.driftClocks(driftPpmMax);
     }
   },
   windDownMs: leaseWindDownMs,
-  check: judgeLeases,
+  check: checkLeaseHolders,
   sometimes: [
     { goal: fastLed },
     { goal: slowLed },
-    { goal: 'a lease ended by itself', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    { goal: 'a lease expired without being renewed', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
   ],
 };

@@ -4,13 +4,13 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traf
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 
-const inTheMiddle = 'a member ended in the middle of a compaction';
-const goneOn = 'a watch went on at another member';
+const inTheMiddle = 'a member crashed during a compaction';
+const watchResumed = 'a watch resumed on another member';
 
 export const compactionStorm: EtcdScenario = {
   name: 'compaction-storm',
   description:
-    'The history is compacted again and again, close behind those who read and watch it, and members end in the middle of a compaction.',
+    'The history is compacted repeatedly, close behind readers and watchers, and members crash during compactions.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 150, catchUpEntries: 10, compactionBatchLimit: 20 }) },
   clients: 6,
   durationMs: 20_000,
@@ -21,21 +21,21 @@ export const compactionStorm: EtcdScenario = {
     ],
     etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 25 }),
   ),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(200, 1500);
-      const member = story.random.pick(story.members);
-      story.failpoint(member, story.random.pick(compactionSites), story.random.below(3));
-      if (yield* story.until(() => !story.isUp(member), 1500)) {
-        story.reached(inTheMiddle);
-        yield* story.sleepBetween(50, 1000);
+      yield* nemesis.sleepBetween(200, 1500);
+      const member = nemesis.random.pick(nemesis.members);
+      nemesis.failpoint(member, nemesis.random.pick(compactionSites), nemesis.random.below(3));
+      if (yield* nemesis.until(() => !nemesis.isUp(member), 1500)) {
+        nemesis.reached(inTheMiddle);
+        yield* nemesis.sleepBetween(50, 1000);
       }
-      story.restart(member);
+      nemesis.restart(member);
     }
   },
   sometimes: [
     { goal: inTheMiddle },
-    { goal: goneOn, when: ({ services }) => services.etcd.facts.watchesResumed > 0 },
+    { goal: watchResumed, when: ({ services }) => services.etcd.facts.watchesResumed > 0 },
   ],
 };

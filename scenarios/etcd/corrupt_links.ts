@@ -1,41 +1,41 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const ledOn = 'a leader led on while the links corrupted messages';
+const keptLeading = 'a leader kept leading while the links corrupted messages';
 
 export const corruptLinks: EtcdScenario = {
   name: 'corrupt-links',
   description:
-    'Bits flip on the way between members and between clients and members: checksums notice, connections are reset, and nobody is told anything wrong.',
+    'Bits flip in messages between members, and between clients and members. Checksums must catch them and reset the connection, so that no corrupt data is delivered.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    const clients = Array.from({ length: story.clientCount }, (_, i) => story.endpointOfClient(i + 1));
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    const clients = Array.from({ length: nemesis.clientCount }, (_, i) => nemesis.endpointOfClient(i + 1));
+    yield* nemesis.untilLeader();
     for (;;) {
-      const leader = story.leader();
-      const corruptPer10k = story.random.pick([50, 200, 600]);
-      story.link(story.members, story.members, { corruptPer10k, delayMeanMs: story.random.between(1, 15) });
-      if (story.random.chance(1, 2)) {
-        story.link(clients, story.members, { corruptPer10k });
-        story.link(story.members, clients, { corruptPer10k });
+      const leader = nemesis.leader();
+      const corruptPer10k = nemesis.random.pick([50, 200, 600]);
+      nemesis.link(nemesis.members, nemesis.members, { corruptPer10k, delayMeanMs: nemesis.random.between(1, 15) });
+      if (nemesis.random.chance(1, 2)) {
+        nemesis.link(clients, nemesis.members, { corruptPer10k });
+        nemesis.link(nemesis.members, clients, { corruptPer10k });
       }
-      yield* story.sleepBetween(1000, 3000);
-      if (leader !== 0 && story.leader() === leader) story.reached(ledOn);
-      story.link([...story.members, ...clients], [...story.members, ...clients], {});
-      yield* story.sleepBetween(200, 1000);
+      yield* nemesis.sleepBetween(1000, 3000);
+      if (leader !== 0 && nemesis.leader() === leader) nemesis.reached(keptLeading);
+      nemesis.link([...nemesis.members, ...clients], [...nemesis.members, ...clients], {});
+      yield* nemesis.sleepBetween(200, 1000);
     }
   },
   sometimes: [
-    { goal: ledOn },
+    { goal: keptLeading },
     {
-      goal: 'a message arrived with a flipped bit, and was refused',
+      goal: 'a message with a flipped bit was rejected',
       when: ({ services }) => services.etcd.facts.corruptFrames > 0,
     },
     {
-      goal: 'what was behind it was lost with the connection',
+      goal: 'a connection reset dropped messages in flight',
       when: ({ services }) => services.etcd.facts.resetDrops > 0,
     },
   ],

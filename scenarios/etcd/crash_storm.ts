@@ -5,23 +5,23 @@ const allDown = 'all members were down at the same time';
 
 export const crashStorm: EtcdScenario = {
   name: 'crash-storm',
-  description: 'Members crash and come back at random times, several at once, now and then all of them.',
+  description: 'Members crash and restart at random times, often several at once and occasionally all of them.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(50, 900);
-      const up = story.members.filter((member) => story.isUp(member));
-      const down = story.others(...up);
-      if (up.length > 0 && (down.length === 0 || story.random.chance(1, 2))) {
-        const count = story.random.chance(1, 12) ? up.length : 1 + story.random.below(2);
-        for (const victim of story.some(count, up)) story.crash(victim);
-        if (story.members.every((member) => !story.isUp(member))) story.reached(allDown);
+      yield* nemesis.sleepBetween(50, 900);
+      const up = nemesis.members.filter((member) => nemesis.isUp(member));
+      const down = nemesis.others(...up);
+      if (up.length > 0 && (down.length === 0 || nemesis.random.chance(1, 2))) {
+        const count = nemesis.random.chance(1, 12) ? up.length : 1 + nemesis.random.below(2);
+        for (const victim of nemesis.some(count, up)) nemesis.crash(victim);
+        if (nemesis.members.every((member) => !nemesis.isUp(member))) nemesis.reached(allDown);
       } else {
-        for (const member of story.some(1 + story.random.below(down.length), down)) story.restart(member);
+        for (const member of nemesis.some(1 + nemesis.random.below(down.length), down)) nemesis.restart(member);
       }
     }
   },

@@ -8,8 +8,8 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traf
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 
-const inTheMiddle = 'a member ended in the middle of a defragmentation';
-const slowlyBack = 'a member with a slow disk came back by a snapshot';
+const inTheMiddle = 'a member crashed during a defragmentation';
+const slowlyBack = 'a member with a slow disk caught up from a snapshot';
 
 const sites = [
   'defragBeforeCopy',
@@ -18,7 +18,7 @@ const sites = [
   'beforeSyncMetaPage',
 ] as const;
 
-/** Somebody has one member after the other cut the free pages out of its database, whatever goes on. */
+/** Keeps defragmenting random members. */
 const defragmenter: Workload = function* (client): Script {
   const { etcd, random } = client;
   for (;;) {
@@ -27,8 +27,11 @@ const defragmenter: Workload = function* (client): Script {
   }
 };
 
-/** Txns that write, and read the past: those that come too late for the past must do nothing at all. */
-const historians: Workload = function* (client): Script {
+/**
+ * Sends txns that write a key and read a past revision. If that revision is compacted, the txn must have no
+ * effect.
+ */
+const pastRevisionTxns: Workload = function* (client): Script {
   const { etcd, random } = client;
   for (let count = 1; ; count++) {
     yield* client.sleep(random.between(5, 60));
@@ -50,7 +53,7 @@ const historians: Workload = function* (client): Script {
 export const defragStorm: EtcdScenario = {
   name: 'defrag-storm',
   description:
-    'Members are defragmented again and again under load, while the history is compacted, while they lose power in the middle of it, and while some with slow disks install snapshots.',
+    'Members are defragmented repeatedly under load, during compactions, power losses and snapshot installations on slow disks.',
   machines: {
     etcd: etcd({
       members: 3,
@@ -66,35 +69,35 @@ export const defragStorm: EtcdScenario = {
     [
       { clients: 2, workload: defragmenter },
       { clients: 1, workload: compactor({ intervalMs: 80 }) },
-      { clients: 1, workload: historians },
+      { clients: 1, workload: pastRevisionTxns },
       { clients: 1, workload: watchReaders({ ...etcdTrafficRange, offsetMax: 40 }) },
     ],
     etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 15 }),
   ),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(100, 1000);
-      const member = story.random.pick(story.members);
-      if (story.random.chance(1, 2)) {
-        const before = story.commitIndex(member);
-        story.slowDisk(member, { syncMinMs: 5, syncMeanMs: story.random.between(5, 60) });
-        story.isolate(member);
-        yield* story.sleepBetween(300, 1500);
-        story.heal();
-        if ((yield* story.untilCaughtUp(member, 2500)) && story.commitIndex(member) > before + 40)
-          story.reached(slowlyBack);
-        if (story.random.chance(1, 2)) {
-          yield* story.sleepBetween(0, 500);
-          yield* story.bounce(member, story.random.between(20, 300));
+      yield* nemesis.sleepBetween(100, 1000);
+      const member = nemesis.random.pick(nemesis.members);
+      if (nemesis.random.chance(1, 2)) {
+        const before = nemesis.commitIndex(member);
+        nemesis.slowDisk(member, { syncMinMs: 5, syncMeanMs: nemesis.random.between(5, 60) });
+        nemesis.isolate(member);
+        yield* nemesis.sleepBetween(300, 1500);
+        nemesis.heal();
+        if ((yield* nemesis.untilCaughtUp(member, 2500)) && nemesis.commitIndex(member) > before + 40)
+          nemesis.reached(slowlyBack);
+        if (nemesis.random.chance(1, 2)) {
+          yield* nemesis.sleepBetween(0, 500);
+          yield* nemesis.bounce(member, nemesis.random.between(20, 300));
         }
-        story.slowDisk(member, usualDisk);
+        nemesis.slowDisk(member, usualDisk);
         continue;
       }
-      story.failpoint(member, story.random.pick(sites), story.random.below(2));
-      if (yield* story.until(() => !story.isUp(member), 1000)) story.reached(inTheMiddle);
-      yield* story.sleepBetween(20, 500);
-      story.restart(member);
+      nemesis.failpoint(member, nemesis.random.pick(sites), nemesis.random.below(2));
+      if (yield* nemesis.until(() => !nemesis.isUp(member), 1000)) nemesis.reached(inTheMiddle);
+      yield* nemesis.sleepBetween(20, 500);
+      nemesis.restart(member);
     }
   },
   sometimes: [{ goal: inTheMiddle }, { goal: slowlyBack }],

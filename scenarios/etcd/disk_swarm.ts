@@ -4,94 +4,97 @@ import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const recovered = 'a member with a disk that had failed came back and caught up';
-const forbidden = 'the atlas forbade a fault, for there was too much damage already';
+const recovered = 'a member whose disk had failed restarted and caught up';
+const forbidden = 'the fault atlas refused a fault because too many disks were damaged';
 
-type Trouble = (story: EtcdNemesis) => Script;
+type FaultScript = (nemesis: EtcdNemesis) => Script;
 
-/** Faults on one disk for a while; then they end, and the member is started again if they stopped it. */
-function badDisk(draw: (story: EtcdNemesis) => DiskFaultSettings): Trouble {
-  return function* (story) {
-    const [victim = 1] = story.some(1);
-    if (!story.diskFaults(victim, draw(story))) {
-      story.reached(forbidden);
+/**
+ * Injects faults on one disk for a while, then clears them. Usually also restarts the member, in case they
+ * stopped it.
+ */
+function badDisk(draw: (nemesis: EtcdNemesis) => DiskFaultSettings): FaultScript {
+  return function* (nemesis) {
+    const [victim = 1] = nemesis.some(1);
+    if (!nemesis.diskFaults(victim, draw(nemesis))) {
+      nemesis.reached(forbidden);
       return;
     }
-    if (story.random.chance(1, 3)) yield* story.bounce(victim, story.random.between(20, 500));
-    yield* story.sleepBetween(200, 3000);
-    const stopped = !story.isUp(victim);
-    story.diskFaults(victim, {});
-    if (story.random.chance(1, 4)) return;
-    story.restart(victim);
-    if ((yield* story.untilCaughtUp(victim, 4000)) && stopped) story.reached(recovered);
+    if (nemesis.random.chance(1, 3)) yield* nemesis.bounce(victim, nemesis.random.between(20, 500));
+    yield* nemesis.sleepBetween(200, 3000);
+    const stopped = !nemesis.isUp(victim);
+    nemesis.diskFaults(victim, {});
+    if (nemesis.random.chance(1, 4)) return;
+    nemesis.restart(victim);
+    if ((yield* nemesis.untilCaughtUp(victim, 4000)) && stopped) nemesis.reached(recovered);
   };
 }
 
-function* stalls(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  if (!story.stallDisk(victim)) return;
-  if (story.random.chance(1, 3)) yield* story.bounce(victim, story.random.between(20, 500));
-  yield* story.sleepBetween(50, 2500);
-  story.releaseDisk(victim);
+function* stalls(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  if (!nemesis.stallDisk(victim)) return;
+  if (nemesis.random.chance(1, 3)) yield* nemesis.bounce(victim, nemesis.random.between(20, 500));
+  yield* nemesis.sleepBetween(50, 2500);
+  nemesis.releaseDisk(victim);
 }
 
-function* slowness(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  story.slowDisk(victim, { syncMinMs: 1, syncMeanMs: story.random.between(5, 300) });
-  yield* story.sleepBetween(500, 3000);
-  story.slowDisk(victim, usualDisk);
+function* slowness(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  nemesis.slowDisk(victim, { syncMinMs: 1, syncMeanMs: nemesis.random.between(5, 300) });
+  yield* nemesis.sleepBetween(500, 3000);
+  nemesis.slowDisk(victim, usualDisk);
 }
 
-function* rot(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  if (!story.rotDisk(victim, { bits: story.random.between(1, 3) })) {
-    story.reached(forbidden);
+function* rot(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  if (!nemesis.rotDisk(victim, { bits: nemesis.random.between(1, 3) })) {
+    nemesis.reached(forbidden);
     return;
   }
-  yield* story.bounce(victim, story.random.between(20, 1000));
+  yield* nemesis.bounce(victim, nemesis.random.between(20, 1000));
 }
 
-function* swaps(story: EtcdNemesis): Script {
-  const [one = 1, two = 2] = story.some(2);
-  for (const member of [one, two]) story.crash(member);
-  const swapped = story.swapDisks(one, two);
-  for (const member of [one, two]) story.restart(member);
-  yield* story.sleepBetween(100, 1000);
-  if (swapped) story.swapDisks(one, two);
-  for (const member of [one, two]) story.restart(member);
+function* swaps(nemesis: EtcdNemesis): Script {
+  const [one = 1, two = 2] = nemesis.some(2);
+  for (const member of [one, two]) nemesis.crash(member);
+  const swapped = nemesis.swapDisks(one, two);
+  for (const member of [one, two]) nemesis.restart(member);
+  yield* nemesis.sleepBetween(100, 1000);
+  if (swapped) nemesis.swapDisks(one, two);
+  for (const member of [one, two]) nemesis.restart(member);
 }
 
-function* wipes(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  story.crash(victim);
-  yield* story.sleepBetween(20, 500);
-  story.wipeDisk(victim);
-  story.restart(victim);
+function* wipes(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  nemesis.crash(victim);
+  yield* nemesis.sleepBetween(20, 500);
+  nemesis.wipeDisk(victim);
+  nemesis.restart(victim);
 }
 
-function* powerCuts(story: EtcdNemesis): Script {
-  const victims = story.random.chance(1, 4) ? story.members : story.some(story.random.between(1, 3));
-  for (const member of victims) story.crash(member);
-  yield* story.sleepBetween(50, 800);
-  for (const member of victims) story.restart(member);
+function* powerCuts(nemesis: EtcdNemesis): Script {
+  const victims = nemesis.random.chance(1, 4) ? nemesis.members : nemesis.some(nemesis.random.between(1, 3));
+  for (const member of victims) nemesis.crash(member);
+  yield* nemesis.sleepBetween(50, 800);
+  for (const member of victims) nemesis.restart(member);
 }
 
-const troubles: readonly Trouble[] = [
+const faults: readonly FaultScript[] = [
   badDisk(() => ({ syncError: true })),
   badDisk(() => ({ readError: true })),
-  badDisk((story) => ({ writeErrorPer10k: story.random.between(50, 2000) })),
+  badDisk((nemesis) => ({ writeErrorPer10k: nemesis.random.between(50, 2000) })),
   badDisk(() => ({ lyingSync: true })),
   badDisk(() => ({ lostDirectorySync: true, lostRename: true })),
-  badDisk((story) => ({ misdirectPer10k: story.random.between(20, 500) })),
-  badDisk((story) => ({ staleReadPer10k: story.random.between(500, 5000) })),
-  badDisk((story) => ({ bitRotPer10k: story.random.between(20, 300) })),
-  badDisk((story) => ({ bytesPerSecond: story.random.between(20_000, 500_000) })),
-  function* fills(story) {
-    const [victim = 1] = story.some(1);
-    if (!story.fillDisk(victim, story.random.below(10_000))) return;
-    yield* story.sleepBetween(200, 3000);
-    story.diskFaults(victim, {});
-    story.restart(victim);
+  badDisk((nemesis) => ({ misdirectPer10k: nemesis.random.between(20, 500) })),
+  badDisk((nemesis) => ({ staleReadPer10k: nemesis.random.between(500, 5000) })),
+  badDisk((nemesis) => ({ bitRotPer10k: nemesis.random.between(20, 300) })),
+  badDisk((nemesis) => ({ bytesPerSecond: nemesis.random.between(20_000, 500_000) })),
+  function* fills(nemesis) {
+    const [victim = 1] = nemesis.some(1);
+    if (!nemesis.fillDisk(victim, nemesis.random.below(10_000))) return;
+    yield* nemesis.sleepBetween(200, 3000);
+    nemesis.diskFaults(victim, {});
+    nemesis.restart(victim);
   },
   stalls,
   slowness,
@@ -103,18 +106,18 @@ const troubles: readonly Trouble[] = [
 export const diskSwarm: EtcdScenario = {
   name: 'disk-swarm',
   description:
-    'Each seed draws about half of all the ways in which a disk can fail and mixes them with power cuts, never more than the cluster can recover from.',
+    'Each seed picks about half of the disk fault types and mixes them with power losses, never more than the cluster can recover from.',
   machines: { etcd: etcd({ members: 6, membersMin: 2 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
-    const drawn = troubles.filter(() => story.random.chance(1, 2));
-    const families = [powerCuts, ...(drawn.length > 0 ? drawn : troubles)];
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    const drawn = faults.filter(() => nemesis.random.chance(1, 2));
+    const families = [powerCuts, ...(drawn.length > 0 ? drawn : faults)];
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(50, 1500);
-      yield* story.random.pick(families)(story);
+      yield* nemesis.sleepBetween(50, 1500);
+      yield* nemesis.random.pick(families)(nemesis);
     }
   },
   sometimes: [

@@ -3,54 +3,54 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-type Trouble = (story: EtcdNemesis) => Script;
+type FaultScript = (nemesis: EtcdNemesis) => Script;
 
-function* crashes(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  if (story.isUp(victim)) yield* story.bounce(victim, story.random.between(20, 2500));
+function* crashes(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  if (nemesis.isUp(victim)) yield* nemesis.bounce(victim, nemesis.random.between(20, 2500));
 }
 
-function* pauses(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  story.pause(victim);
-  yield* story.sleepBetween(20, 3000);
-  story.resume(victim);
+function* pauses(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  nemesis.pause(victim);
+  yield* nemesis.sleepBetween(20, 3000);
+  nemesis.resume(victim);
 }
 
-function* partitions(story: EtcdNemesis): Script {
-  const side = story.some(story.random.between(1, story.members.length - 1));
-  if (story.random.chance(1, 3)) story.cutOneWay(side, story.others(...side));
-  else story.partition(side, story.others(...side));
-  yield* story.sleepBetween(100, 4000);
-  story.heal();
+function* partitions(nemesis: EtcdNemesis): Script {
+  const side = nemesis.some(nemesis.random.between(1, nemesis.members.length - 1));
+  if (nemesis.random.chance(1, 3)) nemesis.partitionOneWay(side, nemesis.others(...side));
+  else nemesis.partition(side, nemesis.others(...side));
+  yield* nemesis.sleepBetween(100, 4000);
+  nemesis.heal();
 }
 
-function* holds(story: EtcdNemesis): Script {
-  const side = story.some(story.random.between(1, 2));
-  story.hold(side, story.others(...side));
-  yield* story.sleepBetween(50, 2500);
-  story.heal();
+function* holds(nemesis: EtcdNemesis): Script {
+  const side = nemesis.some(nemesis.random.between(1, 2));
+  nemesis.hold(side, nemesis.others(...side));
+  yield* nemesis.sleepBetween(50, 2500);
+  nemesis.heal();
 }
 
-function* storms(story: EtcdNemesis): Script {
-  story.links({
-    lossPer10k: story.random.below(2500),
-    duplicatePer10k: story.random.below(2500),
-    reorderPer10k: story.random.below(10_000),
-    delayMeanMs: story.random.between(1, 60),
+function* storms(nemesis: EtcdNemesis): Script {
+  nemesis.links({
+    lossPer10k: nemesis.random.below(2500),
+    duplicatePer10k: nemesis.random.below(2500),
+    reorderPer10k: nemesis.random.below(10_000),
+    delayMeanMs: nemesis.random.between(1, 60),
   });
-  yield* story.sleepBetween(500, 4000);
-  story.links({});
+  yield* nemesis.sleepBetween(500, 4000);
+  nemesis.links({});
 }
 
-function* slowDisks(story: EtcdNemesis): Script {
-  const [victim = 1] = story.some(1);
-  story.slowDisk(victim, { syncMinMs: 5, syncMeanMs: story.random.between(10, 400) });
-  yield* story.sleepBetween(500, 3000);
-  story.slowDisk(victim, usualDisk);
+function* slowDisks(nemesis: EtcdNemesis): Script {
+  const [victim = 1] = nemesis.some(1);
+  nemesis.slowDisk(victim, { syncMinMs: 5, syncMeanMs: nemesis.random.between(10, 400) });
+  yield* nemesis.sleepBetween(500, 3000);
+  nemesis.slowDisk(victim, usualDisk);
 }
 
-const troubles: readonly Trouble[] = [crashes, pauses, partitions, holds, storms, slowDisks];
+const faults: readonly FaultScript[] = [crashes, pauses, partitions, holds, storms, slowDisks];
 
 export const everythingAtOnce: EtcdScenario = {
   name: 'everything-at-once',
@@ -60,18 +60,18 @@ export const everythingAtOnce: EtcdScenario = {
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    const drawn = troubles.filter(() => story.random.chance(1, 2));
-    const families = drawn.length > 0 ? drawn : troubles;
+  *nemesis(nemesis) {
+    const drawn = faults.filter(() => nemesis.random.chance(1, 2));
+    const families = drawn.length > 0 ? drawn : faults;
     for (;;) {
-      yield* story.sleepBetween(50, 1500);
-      yield* story.random.pick(families)(story);
+      yield* nemesis.sleepBetween(50, 1500);
+      yield* nemesis.random.pick(families)(nemesis);
     }
   },
   sometimes: [
     { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
     {
-      goal: 'a client did not learn what became of its write',
+      goal: 'a write had an unknown outcome',
       when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],

@@ -4,24 +4,27 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traf
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 
-const ended = 'a member ended at an armed failpoint';
-const caughtUp = 'a member that had ended at a failpoint caught up';
-const several = 'members ended at three different failpoints in one run';
+const crashed = 'a member crashed at an armed failpoint';
+const caughtUp = 'a member that had crashed at a failpoint caught up';
+const several = 'members crashed at three different failpoints in one run';
 
-/** FoundationDB's buggify: a quarter of the places are active in a run, and each pass of one has a chance of a quarter. */
-const chance = [1, 4] as const;
+/**
+ * As in FoundationDB's buggify: a quarter of the failpoints are active in a run, and each hit fires with
+ * probability 1/4.
+ */
+const probability = [1, 4] as const;
 
-/** Passes before the first that fires. */
-function passesBefore(story: EtcdNemesis): number {
-  let passes = 0;
-  while (!story.random.chance(...chance)) passes++;
-  return passes;
+/** Draws the number of hits to skip before the failpoint fires. */
+function drawSkippedHits(nemesis: EtcdNemesis): number {
+  let hits = 0;
+  while (!nemesis.random.chance(...probability)) hits++;
+  return hits;
 }
 
 export const failpointSwarm: EtcdScenario = {
   name: 'failpoint-swarm',
   description:
-    'Each seed arms about a quarter of all failpoints; one pass in four ends the member there, in the middle of whatever it was doing.',
+    'Each seed arms about a quarter of all failpoints. One hit in four crashes the member at that point.',
   machines: {
     etcd: etcd({
       members: 3,
@@ -40,29 +43,29 @@ export const failpointSwarm: EtcdScenario = {
     ],
     etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 20 }),
   ),
-  *nemesis(story) {
-    const armed = failpointSites.filter(() => story.random.chance(...chance));
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    const armed = failpointSites.filter(() => nemesis.random.chance(...probability));
+    yield* nemesis.untilLeader();
     const seen = new Set<string>();
     for (;;) {
-      yield* story.sleepBetween(100, 1000);
-      const member = story.random.pick(story.members);
-      const site = armed.length === 0 ? story.random.pick(failpointSites) : story.random.pick(armed);
-      story.failpoint(member, site, passesBefore(story));
-      // Behind the others there is more to do: snapshots are only installed by those that need them.
-      if (story.random.chance(1, 4)) {
-        story.isolate(member);
-        yield* story.sleepBetween(300, 1200);
-        story.heal();
+      yield* nemesis.sleepBetween(100, 1000);
+      const member = nemesis.random.pick(nemesis.members);
+      const site = armed.length === 0 ? nemesis.random.pick(failpointSites) : nemesis.random.pick(armed);
+      nemesis.failpoint(member, site, drawSkippedHits(nemesis));
+      // Make the member lag, because only a lagging member reaches the snapshot failpoints.
+      if (nemesis.random.chance(1, 4)) {
+        nemesis.isolate(member);
+        yield* nemesis.sleepBetween(300, 1200);
+        nemesis.heal();
       }
-      if (!(yield* story.until(() => !story.isUp(member), 1500))) continue;
-      story.reached(ended);
+      if (!(yield* nemesis.until(() => !nemesis.isUp(member), 1500))) continue;
+      nemesis.reached(crashed);
       seen.add(site);
-      if (seen.size === 3) story.reached(several);
-      yield* story.sleepBetween(20, 600);
-      story.restart(member);
-      if (yield* story.untilCaughtUp(member, 2000)) story.reached(caughtUp);
+      if (seen.size === 3) nemesis.reached(several);
+      yield* nemesis.sleepBetween(20, 600);
+      nemesis.restart(member);
+      if (yield* nemesis.untilCaughtUp(member, 2000)) nemesis.reached(caughtUp);
     }
   },
-  sometimes: [{ goal: ended }, { goal: caughtUp }, { goal: several }],
+  sometimes: [{ goal: crashed }, { goal: caughtUp }, { goal: several }],
 };

@@ -8,54 +8,54 @@ const types: readonly MessageTypeName[] = [
   ...(['MsgApp', 'MsgAppResp', 'MsgHeartbeat', 'MsgHeartbeatResp'] as const),
   ...(['MsgReadIndex', 'MsgReadIndexResp'] as const),
 ];
-const misdirected = 'a message came to a member that it was not for';
+const misdirected = 'a message was delivered to the wrong member';
 
-/** A few recorded messages, to anybody, whole or cut. */
-function* forgeSome(story: EtcdNemesis): Script {
-  for (let i = story.random.between(1, 10); i > 0; i--) {
-    const [from = 1, to = 2] = story.some(2);
-    const reaches = story.random.pick(story.members);
-    const type = story.random.pick(types);
-    const percent = story.random.chance(1, 4) ? story.random.between(1, 99) : 100;
-    story.forge(from, to, type, { last: story.random.between(1, 8), reaches, percent });
-    if (reaches !== to && percent === 100) story.reached(misdirected);
+/** Replays a few recorded messages to random members, whole or truncated. */
+function* forgeSome(nemesis: EtcdNemesis): Script {
+  for (let i = nemesis.random.between(1, 10); i > 0; i--) {
+    const [from = 1, to = 2] = nemesis.some(2);
+    const reaches = nemesis.random.pick(nemesis.members);
+    const type = nemesis.random.pick(types);
+    const percent = nemesis.random.chance(1, 4) ? nemesis.random.between(1, 99) : 100;
+    nemesis.forge(from, to, type, { last: nemesis.random.between(1, 8), reaches, percent });
+    if (reaches !== to && percent === 100) nemesis.reached(misdirected);
   }
-  yield* story.sleepBetween(1, 100);
+  yield* nemesis.sleepBetween(1, 100);
 }
 
-/** The leader is away for a while, and somebody else comes to lead. */
-function* succeed(story: EtcdNemesis, leader: number): Script {
-  if (story.random.chance(1, 2)) {
-    yield* story.bounce(leader, story.random.between(50, 1500));
+/** Crashes or isolates the leader for a while, so that another member can take over. */
+function* replaceLeader(nemesis: EtcdNemesis, leader: number): Script {
+  if (nemesis.random.chance(1, 2)) {
+    yield* nemesis.bounce(leader, nemesis.random.between(50, 1500));
     return;
   }
-  story.isolate(leader);
-  for (let i = 0; i < 20; i++) yield* forgeSome(story);
-  story.heal();
+  nemesis.isolate(leader);
+  for (let i = 0; i < 20; i++) yield* forgeSome(nemesis);
+  nemesis.heal();
 }
 
-/** A follower that was cut off hears what the leader told one that has everything, before it hears what it lacks. */
-function* surprise(story: EtcdNemesis, leader: number): Script {
-  const [behind = 1, other = 2] = story.random.shuffle(story.others(leader));
-  story.isolate(behind);
-  yield* story.sleepBetween(200, 1500);
-  story.heal();
-  for (const type of types) story.forge(leader, other, type, { reaches: behind });
+/** Before a lagging follower catches up, sends it messages that were meant for an up-to-date follower. */
+function* misleadLaggingFollower(nemesis: EtcdNemesis, leader: number): Script {
+  const [behind = 1, other = 2] = nemesis.random.shuffle(nemesis.others(leader));
+  nemesis.isolate(behind);
+  yield* nemesis.sleepBetween(200, 1500);
+  nemesis.heal();
+  for (const type of types) nemesis.forge(leader, other, type, { reaches: behind });
 }
 
 export const forgedMessages: EtcdScenario = {
   name: 'forged-messages',
   description:
-    "While leaders come and go, somebody in the members' network repeats what he recorded: to whom it was for or to another member, whole or cut short. He can't write a message of his own.",
+    'While leaders change, an attacker on the peer network replays recorded messages, whole or truncated, to any member. The attacker cannot create new messages.',
   machines: { etcd: etcd({ members: 3, membersMin: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      const leader = yield* story.untilLeader();
-      for (let i = 0; i < 20; i++) yield* forgeSome(story);
-      if (leader !== 0) yield* story.random.pick([succeed, surprise])(story, leader);
+      const leader = yield* nemesis.untilLeader();
+      for (let i = 0; i < 20; i++) yield* forgeSome(nemesis);
+      if (leader !== 0) yield* nemesis.random.pick([replaceLeader, misleadLaggingFollower])(nemesis, leader);
     }
   },
   sometimes: [

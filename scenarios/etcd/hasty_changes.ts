@@ -3,65 +3,73 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const grown = 'a machine joined while the leader was in trouble';
-const shrunk = 'a member was removed while the leader was in trouble';
+const grown = 'a member was added while the leader was disrupted';
+const shrunk = 'a member was removed while the leader was disrupted';
 
-/** The second change comes at the same moment, a little later, when the first is just made, or when another one leads. */
-function* between(story: EtcdNemesis, leader: number, heir: number): Script {
-  const draw = story.random.below(5);
-  const before = story.members.length;
-  if (draw === 0) yield* story.sleepBetween(1, 300);
-  else if (draw === 1) yield* story.until(() => story.members.length !== before, 1000);
+/**
+ * Chooses when the second change is requested: at once, slightly later, right after the first takes effect,
+ * or under a new leader.
+ */
+function* waitBetweenChanges(nemesis: EtcdNemesis, leader: number, successor: number): Script {
+  const draw = nemesis.random.below(5);
+  const before = nemesis.members.length;
+  if (draw === 0) yield* nemesis.sleepBetween(1, 300);
+  else if (draw === 1) yield* nemesis.until(() => nemesis.members.length !== before, 1000);
   else if (draw === 2) {
-    story.ask('moveLeader', heir, leader);
-    yield* story.until(() => story.leader() === heir, 1000);
+    nemesis.sendAdmin('moveLeader', successor, leader);
+    yield* nemesis.until(() => nemesis.leader() === successor, 1000);
   } else if (draw === 3) {
-    yield* story.sleepBetween(1, 60);
-    story.pause(leader);
-    yield* story.untilLeader(4000, leader);
+    yield* nemesis.sleepBetween(1, 60);
+    nemesis.pause(leader);
+    yield* nemesis.untilLeader(4000, leader);
   }
 }
 
-/** Two people ask for a change at the same moment, of the leader or of whoever leads next. */
-function* twoChanges(story: EtcdNemesis, leader: number, heir: number): Script<readonly number[]> {
-  const { random, spares } = story;
-  const grows = spares.length > 1 && (story.members.length < 4 || random.chance(1, 3));
-  const chosen = grows ? story.some(2, spares) : story.some(2, story.others(leader));
-  // What both ask for is refused the second time: when it is applied, for neither member knew of the other's.
+/**
+ * Requests two overlapping membership changes from the leader or its successor. Returns the members to be
+ * added.
+ */
+function* twoChanges(nemesis: EtcdNemesis, leader: number, successor: number): Script<readonly number[]> {
+  const { random, spares } = nemesis;
+  const grows = spares.length > 1 && (nemesis.members.length < 4 || random.chance(1, 3));
+  const chosen = grows ? nemesis.some(2, spares) : nemesis.some(2, nemesis.others(leader));
+  // Sometimes request the same change twice. The duplicate is rejected only at apply time, because both pass
+  // the initial check.
   if (random.chance(1, 4)) chosen.fill(chosen[0] ?? leader);
-  // So is the second of two learners.
+  // A second learner is also rejected at apply time.
   const addition = random.chance(1, 4) ? 'addLearner' : 'addMember';
   for (const [position, member] of chosen.entries()) {
-    const via = position === 0 || story.leader() === 0 ? leader : story.leader();
-    // A leader of two that removes itself may be gone before the other hears of the commit. That one then waits for its vote for ever, as in etcd.
-    const voters = story.members.filter((each) => !story.isLearner(each));
+    const via = position === 0 || nemesis.leader() === 0 ? leader : nemesis.leader();
+    // A leader of two voters that removes itself may exit before the other learns of the commit. The other
+    // then waits forever for its vote, as in etcd.
+    const voters = nemesis.members.filter((each) => !nemesis.isLearner(each));
     if (member === via && voters.length <= 2) break;
-    story.ask(grows ? addition : 'removeMember', member, via);
-    if (position === 0) yield* between(story, leader, heir);
+    nemesis.sendAdmin(grows ? addition : 'removeMember', member, via);
+    if (position === 0) yield* waitBetweenChanges(nemesis, leader, successor);
   }
   return grows ? [...new Set(chosen)] : [];
 }
 
-/** What the leader's change does to the others does not get to them. */
-function* trouble(story: EtcdNemesis, leader: number, joined: readonly number[]): Script {
-  const others = story.others(leader, ...joined);
+/** Disrupts the leader, so that the other members may miss the outcome of its change. */
+function* disruptLeader(nemesis: EtcdNemesis, leader: number, joined: readonly number[]): Script {
+  const others = nemesis.others(leader, ...joined);
   if (others.length === 0) return;
-  // Who stood still for the change goes on in the middle of it.
-  for (const member of others) story.resume(member);
-  const draw = story.random.below(4);
-  if (draw === 0) story.cutOneWay([leader], others);
-  else if (draw === 1) story.partition([leader, ...joined], others);
-  else if (draw === 2) story.pause(leader);
-  else story.ask('moveLeader', story.random.pick(others), leader);
-  // Only who has become a member is started.
-  for (const member of joined) if (story.members.includes(member)) story.restart(member);
-  yield* story.sleepBetween(500, 4500);
+  // Resume a member that was paused between the two changes.
+  for (const member of others) nemesis.resume(member);
+  const draw = nemesis.random.below(4);
+  if (draw === 0) nemesis.partitionOneWay([leader], others);
+  else if (draw === 1) nemesis.partition([leader, ...joined], others);
+  else if (draw === 2) nemesis.pause(leader);
+  else nemesis.sendAdmin('moveLeader', nemesis.random.pick(others), leader);
+  // Start only the machines that did become members.
+  for (const member of joined) if (nemesis.members.includes(member)) nemesis.restart(member);
+  yield* nemesis.sleepBetween(500, 4500);
 }
 
 export const hastyChanges: EtcdScenario = {
   name: 'hasty-changes',
   description:
-    'Two people change the members of a far-flung cluster at the same moment, and just then the leader is cut off, stands still or hands over; nobody checks whether the change is wise.',
+    'Two operators change the membership of a high-latency cluster at once, just as the leader is partitioned, paused or transferring leadership. The strict reconfiguration check is off.',
   machines: {
     etcd: etcd({
       members: 3,
@@ -75,25 +83,25 @@ export const hastyChanges: EtcdScenario = {
   durationMs: 45_000,
   links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 20 * nsPerMs },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 150 }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      yield* story.untilLeader();
-      yield* story.sleepBetween(1000, 3000);
-      const leader = story.leader();
-      const before = story.members.length;
+      yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(1000, 3000);
+      const leader = nemesis.leader();
+      const before = nemesis.members.length;
       if (leader === 0 || before < 3) continue;
-      // Who gets the entries, and who does not, while the change is made.
-      const [heir = leader, ...rest] = story.random.shuffle(story.others(leader));
-      if (story.random.chance(1, 2)) story.cutOneWay([leader, heir], rest.slice(0, 1), ['MsgApp']);
-      const joined = yield* twoChanges(story, leader, heir);
-      yield* story.sleepBetween(1, 300);
-      yield* trouble(story, story.leader() === 0 ? leader : story.leader(), joined);
-      if (story.members.length > before) story.reached(grown);
-      if (story.members.length < before) story.reached(shrunk);
-      story.heal();
-      for (const member of story.members) {
-        story.resume(member);
-        story.restart(member);
+      // Sometimes keep one follower from receiving entries during the change.
+      const [successor = leader, ...rest] = nemesis.random.shuffle(nemesis.others(leader));
+      if (nemesis.random.chance(1, 2)) nemesis.partitionOneWay([leader, successor], rest.slice(0, 1), ['MsgApp']);
+      const joined = yield* twoChanges(nemesis, leader, successor);
+      yield* nemesis.sleepBetween(1, 300);
+      yield* disruptLeader(nemesis, nemesis.leader() === 0 ? leader : nemesis.leader(), joined);
+      if (nemesis.members.length > before) nemesis.reached(grown);
+      if (nemesis.members.length < before) nemesis.reached(shrunk);
+      nemesis.heal();
+      for (const member of nemesis.members) {
+        nemesis.resume(member);
+        nemesis.restart(member);
       }
     }
   },

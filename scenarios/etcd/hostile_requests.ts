@@ -1,10 +1,10 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
-import { judgeUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
+import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
 
 const ordinary = undisturbed(mixedRegisters);
 
-/** The first client, and every third after it. */
+/** Clients 1, 4, 7 and so on are hostile. */
 function isHostile(client: number): boolean {
   return client % 3 === 1;
 }
@@ -12,11 +12,12 @@ function isHostile(client: number): boolean {
 export const hostileRequests: EtcdScenario = {
   name: 'hostile-requests',
   description:
-    'Beside ordinary clients others ask for whatever the API can carry: numbers at the ends of their types, txns in txns, keys that are no text, hundreds of operations. Members answer, and nobody else notices.',
+    'Alongside ordinary clients, hostile ones send extreme requests: boundary integers, nested txns, binary keys and hundreds of operations. Members must respond without affecting other clients.',
   machines: {
     etcd: etcd({
       members: 3,
-      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
+      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on
+      // members that stay up.
       knobs: {},
       triggeredFaults: false,
     }),
@@ -24,22 +25,22 @@ export const hostileRequests: EtcdScenario = {
   clients: 5,
   durationMs: 15_000,
   workload: (client) => (isHostile(client.number) ? client.sleep(0) : ordinary(client)),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(50, 400);
-      const client = story.random.between(1, story.clientCount);
-      if (isHostile(client)) story.sendHostile(client, story.random.between(1, 20));
+      yield* nemesis.sleepBetween(50, 400);
+      const client = nemesis.random.between(1, nemesis.clientCount);
+      if (isHostile(client)) nemesis.sendHostile(client, nemesis.random.between(1, 20));
     }
   },
-  check: judgeUndisturbed,
+  check: checkUndisturbed,
   sometimes: [
     {
-      goal: 'a hundred hostile requests were done',
+      goal: 'a hundred hostile requests succeeded',
       when: ({ services }) => services.etcd.facts.hostileDone > 100,
     },
     {
-      goal: 'fifty hostile requests were refused',
+      goal: 'fifty hostile requests were rejected',
       when: ({ services }) => services.etcd.facts.hostileRefused > 50,
     },
   ],

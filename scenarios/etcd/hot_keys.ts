@@ -2,28 +2,28 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
-const inARow = 'three leaders in a row were hunted down';
-const wonAgain = 'a leader that was hunted down led again later';
+const inARow = 'three successive leaders were disabled';
+const wonAgain = 'a leader that had been disabled was elected again';
 
-/** Whatever ends or hinders a leader, for a while; afterwards the member is well again. */
-function* strike(story: EtcdNemesis, leader: number): Script {
-  const way = story.random.below(4);
-  if (way === 0) story.crash(leader);
-  else if (way === 1) story.pause(leader);
-  else if (way === 2) story.isolate(leader);
-  else story.cutOneWay([leader], story.others(leader));
-  yield* story.untilLeader(4000, leader);
+/** Crashes, pauses or partitions the leader, and waits for a successor. The caller undoes the fault. */
+function* disableLeader(nemesis: EtcdNemesis, leader: number): Script {
+  const way = nemesis.random.below(4);
+  if (way === 0) nemesis.crash(leader);
+  else if (way === 1) nemesis.pause(leader);
+  else if (way === 2) nemesis.isolate(leader);
+  else nemesis.partitionOneWay([leader], nemesis.others(leader));
+  yield* nemesis.untilLeader(4000, leader);
 }
 
-function release(story: EtcdNemesis, member: number): void {
-  story.resume(member);
-  story.restart(member);
+function release(nemesis: EtcdNemesis, member: number): void {
+  nemesis.resume(member);
+  nemesis.restart(member);
 }
 
 export const hotKeys: EtcdScenario = {
   name: 'hot-keys',
   description:
-    'Nine of ten operations are on the same two keys, and whoever leads is hunted: as soon as a member is elected, it crashes, stops or is cut off.',
+    '90% of operations go to two keys, and each new leader soon crashes, is paused or is partitioned.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 6,
   durationMs: 25_000,
@@ -33,20 +33,20 @@ export const hotKeys: EtcdScenario = {
     keyChoice: { kind: 'hotSpot', hotKeys: 2, hotPercent: 90 },
     pauseMeanMs: 30,
   }),
-  *nemesis(story) {
-    const hunted: number[] = [];
+  *nemesis(nemesis) {
+    const disabled: number[] = [];
     for (;;) {
-      const leader = yield* story.untilLeader();
-      // A leader that commits something of its own before it goes leaves more behind.
-      yield* story.sleepBetween(0, 900);
-      if (leader === 0 || story.leader() !== leader) continue;
-      if (hunted.includes(leader)) story.reached(wonAgain);
-      yield* strike(story, leader);
-      hunted.push(leader);
-      if (new Set(hunted.slice(-3)).size === 3) story.reached(inARow);
-      if (story.random.chance(1, 2)) yield* story.sleepBetween(0, 1500);
-      story.heal();
-      release(story, leader);
+      const leader = yield* nemesis.untilLeader();
+      // Let the leader commit some entries first, so that its successor has more to recover.
+      yield* nemesis.sleepBetween(0, 900);
+      if (leader === 0 || nemesis.leader() !== leader) continue;
+      if (disabled.includes(leader)) nemesis.reached(wonAgain);
+      yield* disableLeader(nemesis, leader);
+      disabled.push(leader);
+      if (new Set(disabled.slice(-3)).size === 3) nemesis.reached(inARow);
+      if (nemesis.random.chance(1, 2)) yield* nemesis.sleepBetween(0, 1500);
+      nemesis.heal();
+      release(nemesis, leader);
     }
   },
   sometimes: [{ goal: inARow }, { goal: wonAgain }],

@@ -1,12 +1,12 @@
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
-const replaced = "a leader's disk hung until another one led, and came back";
+const replaced = 'the leader’s disk stalled until another leader was elected, then recovered';
 const writer = 6;
 
-/** A leader without anything to write does not notice that its disk hangs. */
+/** Keeps writing, because an idle leader is not affected by a stalled disk. */
 function* write(client: WorkloadClient): Script {
   for (let count = 1; !client.over; count++) {
     yield* client.sleep(client.random.between(20, 200));
@@ -17,26 +17,26 @@ function* write(client: WorkloadClient): Script {
 export const hungLeader: EtcdScenario = {
   name: 'hung-leader',
   description:
-    'The leader’s disk hangs for longer than many leases last, while the others elect another leader and clients renew their leases there.',
+    'The leader’s disk stalls for longer than many lease TTLs, while the others elect a new leader and clients renew their leases with it.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: writer,
   durationMs: 30_000,
   workload: (client) => (client.number === writer ? write(client) : leaseHolders()(client)),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      const leader = yield* story.untilLeader();
-      yield* story.sleepBetween(500, 2500);
-      if (!story.stallDisk(leader)) continue;
-      const next = yield* story.untilLeader(6000, leader);
-      yield* story.sleepBetween(0, 5000);
-      story.releaseDisk(leader);
-      if (next !== 0) story.reached(replaced);
+      const leader = yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(500, 2500);
+      if (!nemesis.stallDisk(leader)) continue;
+      const next = yield* nemesis.untilLeader(6000, leader);
+      yield* nemesis.sleepBetween(0, 5000);
+      nemesis.releaseDisk(leader);
+      if (next !== 0) nemesis.reached(replaced);
     }
   },
   windDownMs: leaseWindDownMs,
-  check: judgeLeases,
+  check: checkLeaseHolders,
   sometimes: [
     { goal: replaced },
-    { goal: 'a lease ended by itself', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    { goal: 'a lease expired without being renewed', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
   ],
 };

@@ -31,7 +31,7 @@ import { leaderHunt } from './leader_hunt.ts';
 import { leaderIsolated } from './leader_isolated.ts';
 import { leaderTransfer } from './leader_transfer.ts';
 import { leaseHandOvers } from './lease_handovers.ts';
-import { leaseHoldersStory } from './lease_holders.ts';
+import { leaseHoldersScenario } from './lease_holders.ts';
 import { longWayBack } from './long_way_back.ts';
 import { lossyNetwork } from './lossy_network.ts';
 import { lyingFsync } from './lying_fsync.ts';
@@ -39,7 +39,7 @@ import { lyingMajority } from './lying_majority.ts';
 import { majorityCrash } from './majority_crash.ts';
 import { membershipChurn } from './membership_churn.ts';
 import { minorityPartition } from './minority_partition.ts';
-import { multiKeyTxnsStory } from './multi_key_txns.ts';
+import { multiKeyTxnsScenario } from './multi_key_txns.ts';
 import { oddPartitions } from './odd_partitions.ts';
 import { oneEntryAtATime } from './one_entry_at_a_time.ts';
 import { oneKindOfMessage } from './one_kind_of_message.ts';
@@ -75,8 +75,8 @@ import { v2Keys } from './v2_keys.ts';
 import { v2Watches } from './v2_watches.ts';
 import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
 
-/** In the order in which `detcd` lists them. A build adds new files; the order is yours. */
-const stories: readonly EtcdScenario[] = [
+/** In the order that `detcd` lists them. The build appends new files; you may reorder the list. */
+const scenarios: readonly EtcdScenario[] = [
   calmDays,
   leaderIsolated,
   splitVote,
@@ -112,7 +112,7 @@ const stories: readonly EtcdScenario[] = [
   recipeMirror,
   membershipChurn,
   leaderTransfer,
-  leaseHoldersStory,
+  leaseHoldersScenario,
   watchBehindSnapshots,
   compactionStorm,
   quota,
@@ -120,7 +120,7 @@ const stories: readonly EtcdScenario[] = [
   hotKeys,
   laggingFollowers,
   openLoop,
-  multiKeyTxnsStory,
+  multiKeyTxnsScenario,
   failpointSwarm,
   slowReaders,
   cleaningUp,
@@ -155,6 +155,6 @@ const stories: readonly EtcdScenario[] = [
 ];
 
 /** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
-export const catalogue: readonly EtcdScenario[] = stories.map((scenario) =>
+export const catalogue: readonly EtcdScenario[] = scenarios.map((scenario) =>
   withEtcdOptions(scenario, { knobs: 'drawn', triggeredFaults: true, ...scenario.machines.etcd.options }),
 );

@@ -3,80 +3,83 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const threeStruck = 'three leaders in a row were struck down as soon as they led';
-const looped = 'a member that was killed in a loop caught up in the end';
-const cacheLost = 'the power failed soon after a killed member had started, with something un-synced';
-const slowLed = 'the disk of whoever led was slow, and writes still came through';
+const threeDisabled = 'three successive leaders were disabled as soon as they were elected';
+const looped = 'a member that was killed in a loop eventually caught up';
+const cacheLost = 'a member lost power with unsynced data soon after a kill and restart';
+const slowLed = 'writes kept committing while each leader’s disk was slow';
 
-function* crash(story: EtcdNemesis, leader: number): Script {
-  yield* story.bounce(leader, story.random.between(100, 1500));
+function* crash(nemesis: EtcdNemesis, leader: number): Script {
+  yield* nemesis.bounce(leader, nemesis.random.between(100, 1500));
 }
 
-function* cutOff(story: EtcdNemesis, leader: number): Script {
-  story.isolate(leader);
-  yield* story.sleepBetween(1200, 2500);
-  story.heal();
+function* isolate(nemesis: EtcdNemesis, leader: number): Script {
+  nemesis.isolate(leader);
+  yield* nemesis.sleepBetween(1200, 2500);
+  nemesis.heal();
 }
 
-function* freeze(story: EtcdNemesis, leader: number): Script {
-  story.suspend(leader);
-  yield* story.sleepBetween(1200, 2500);
-  story.unsuspend(leader);
+function* suspend(nemesis: EtcdNemesis, leader: number): Script {
+  nemesis.suspend(leader);
+  yield* nemesis.sleepBetween(1200, 2500);
+  nemesis.unsuspend(leader);
 }
 
-function* hunt(story: EtcdNemesis): Script {
-  const struck: number[] = [];
-  yield* story.huntLeaders(3, function* (leader) {
-    struck.push(leader);
-    yield* story.random.pick([crash, cutOff, freeze])(story, leader);
+function* hunt(nemesis: EtcdNemesis): Script {
+  const disabled: number[] = [];
+  yield* nemesis.huntLeaders(3, function* (leader) {
+    disabled.push(leader);
+    yield* nemesis.random.pick([crash, isolate, suspend])(nemesis, leader);
   });
-  if (struck.length === 3) story.reached(threeStruck);
+  if (disabled.length === 3) nemesis.reached(threeDisabled);
 }
 
-function* loop(story: EtcdNemesis): Script {
-  const [member = 1] = story.some(1);
-  yield* story.killInALoop(member, story.random.between(3, 8), 150);
-  if (yield* story.untilCaughtUp(member, 5000)) story.reached(looped);
+function* loop(nemesis: EtcdNemesis): Script {
+  const [member = 1] = nemesis.some(1);
+  yield* nemesis.killInALoop(member, nemesis.random.between(3, 8), 150);
+  if (yield* nemesis.untilCaughtUp(member, 5000)) nemesis.reached(looped);
 }
 
-/** Processes are killed and started on what their page caches hold; the power fails only then. A slow disk keeps much in the cache. */
-function* killThenPowerLoss(story: EtcdNemesis): Script {
-  const members = story.some(story.random.between(1, story.members.length));
-  for (const member of members) story.slowDisk(member, { syncMinMs: 1, syncMeanMs: 30 });
-  for (let round = story.random.between(1, 3); round > 0; round--) {
-    yield* story.sleepBetween(50, 400);
-    const killed = members.filter((member) => story.kill(member));
-    for (const member of killed) story.restart(member);
-    yield* story.sleepBetween(21, 150);
+/**
+ * Kills and restarts processes, which keeps their page caches, and only then cuts the power. A slow disk
+ * leaves more unsynced data.
+ */
+function* killThenPowerLoss(nemesis: EtcdNemesis): Script {
+  const members = nemesis.some(nemesis.random.between(1, nemesis.members.length));
+  for (const member of members) nemesis.slowDisk(member, { syncMinMs: 1, syncMeanMs: 30 });
+  for (let round = nemesis.random.between(1, 3); round > 0; round--) {
+    yield* nemesis.sleepBetween(50, 400);
+    const killed = members.filter((member) => nemesis.kill(member));
+    for (const member of killed) nemesis.restart(member);
+    yield* nemesis.sleepBetween(21, 150);
     for (const member of killed) {
-      if (story.disk(member).hasUnsynced()) story.reached(cacheLost);
-      story.crash(member);
-      story.restart(member);
+      if (nemesis.disk(member).hasUnsynced()) nemesis.reached(cacheLost);
+      nemesis.crash(member);
+      nemesis.restart(member);
     }
   }
-  for (const member of members) story.slowDisk(member, usualDisk);
+  for (const member of members) nemesis.slowDisk(member, usualDisk);
 }
 
-function* slowDisks(story: EtcdNemesis): Script {
-  const before = story.commitIndex(story.leader());
-  yield* story.slowLeaderDisk(3000, { syncMinMs: 20, syncMeanMs: 100 });
-  if (story.commitIndex(story.leader()) > before + 5) story.reached(slowLed);
+function* slowDisks(nemesis: EtcdNemesis): Script {
+  const before = nemesis.commitIndex(nemesis.leader());
+  yield* nemesis.slowLeaderDisk(3000, { syncMinMs: 20, syncMeanMs: 100 });
+  if (nemesis.commitIndex(nemesis.leader()) > before + 5) nemesis.reached(slowLed);
 }
 
 export const leaderHunt: EtcdScenario = {
   name: 'leader-hunt',
   description:
-    'Whoever leads is struck: by a crash, a cut, a suspension, or a slow disk that follows the lead; and now and then a member is killed again and again as it starts.',
+    'Each leader suffers a crash, a partition, a suspension or a slow disk. Occasionally a member is killed repeatedly during startup.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 25_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.random.pick([hunt, hunt, loop, killThenPowerLoss, slowDisks])(story);
-      yield* story.sleepBetween(200, 1000);
+      yield* nemesis.random.pick([hunt, hunt, loop, killThenPowerLoss, slowDisks])(nemesis);
+      yield* nemesis.sleepBetween(200, 1000);
     }
   },
-  sometimes: [{ goal: threeStruck }, { goal: looped }, { goal: cacheLost }, { goal: slowLed }],
+  sometimes: [{ goal: threeDisabled }, { goal: looped }, { goal: cacheLost }, { goal: slowLed }],
 };

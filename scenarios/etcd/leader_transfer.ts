@@ -1,36 +1,36 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
-const moved = 'the leadership was handed over on request';
-const tooLong = 'a transfer took too long and was given up, and the old leader went on';
-const during = 'a leader crashed while it handed over';
+const moved = 'leadership was transferred on request';
+const tooLong = 'a transfer timed out, and the old leader kept leading';
+const during = 'a leader crashed during a transfer';
 
 export const leaderTransfer: EtcdScenario = {
   name: 'leader-transfer',
   description:
-    'The leadership is handed from member to member on request, also to members that are cut off or paused, and while the leader crashes.',
+    'Leadership is transferred repeatedly, including to partitioned or paused members and while the leader crashes.',
   machines: { etcd: etcd({ members: 5, membersMin: 2 }) },
   clients: 4,
   durationMs: 30_000,
   workload: etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease }),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(50, 1500);
-      const leader = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(50, 1500);
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const target = story.random.pick(story.others(leader));
-      const trouble = story.random.below(4);
-      if (trouble === 0) story.partition([target], story.others(target));
-      if (trouble === 1) story.pause(target);
-      if (trouble === 2) story.failpoint(leader, 'raftBeforeLeaderSend', story.random.below(10));
-      const answer = yield* story.admin('moveLeader', target, leader);
-      if (answer === 'ok') story.reached(moved);
-      if (answer.includes('took too long') && story.leader() === leader) story.reached(tooLong);
-      if (trouble === 2 && !story.isUp(leader)) story.reached(during);
-      story.heal();
-      story.resume(target);
-      for (const member of story.members) story.restart(member);
+      const target = nemesis.random.pick(nemesis.others(leader));
+      const fault = nemesis.random.below(4);
+      if (fault === 0) nemesis.partition([target], nemesis.others(target));
+      if (fault === 1) nemesis.pause(target);
+      if (fault === 2) nemesis.failpoint(leader, 'raftBeforeLeaderSend', nemesis.random.below(10));
+      const result = yield* nemesis.admin('moveLeader', target, leader);
+      if (result === 'ok') nemesis.reached(moved);
+      if (result.includes('took too long') && nemesis.leader() === leader) nemesis.reached(tooLong);
+      if (fault === 2 && !nemesis.isUp(leader)) nemesis.reached(during);
+      nemesis.heal();
+      nemesis.resume(target);
+      for (const member of nemesis.members) nemesis.restart(member);
     }
   },
   sometimes: [{ goal: moved }, { goal: tooLong }, { goal: during }],

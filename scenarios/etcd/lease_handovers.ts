@@ -2,45 +2,45 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import {
   handOverMs,
-  judgeHandOvers,
+  checkLeaseLifetimes,
   lateRenewals,
   leasesOneByOne,
   leasesTogether,
-  mourner,
+  expiryWatcher,
 } from '../workloads/lease_handovers.ts';
 import { roles } from '../workloads/traffic.ts';
 
 const parts = 3;
 const restarted = 'a follower was restarted';
-const stood = 'nothing was committed for a while, and the leader stayed';
+const stalled = 'nothing was committed for a while, and the leader stayed';
 
-function* restartFollower(story: EtcdNemesis): Script {
-  const [follower = 0] = story.some(1, story.followers());
-  yield* story.bounce(follower, story.random.between(50, 500));
-  if (yield* story.untilCaughtUp(follower, 2000)) story.reached(restarted);
+function* restartFollower(nemesis: EtcdNemesis): Script {
+  const [follower = 0] = nemesis.some(1, nemesis.followers());
+  yield* nemesis.bounce(follower, nemesis.random.between(50, 500));
+  if (yield* nemesis.untilCaughtUp(follower, 2000)) nemesis.reached(restarted);
 }
 
-/** The leader hears the others, but not what they have written. */
-function* standStill(story: EtcdNemesis): Script {
-  const leader = yield* story.untilLeader();
+/** Holds the followers' append acknowledgements, so that the leader stays but commits nothing. */
+function* stallCommits(nemesis: EtcdNemesis): Script {
+  const leader = yield* nemesis.untilLeader();
   if (leader === 0) return;
-  const followers = story.others(leader);
-  story.hold(followers, [leader], ['MsgAppResp']);
-  yield* story.sleepBetween(300, 900);
-  if (story.leader() === leader) story.reached(stood);
-  story.release(followers, [leader]);
+  const followers = nemesis.others(leader);
+  nemesis.hold(followers, [leader], ['MsgAppResp']);
+  yield* nemesis.sleepBetween(300, 900);
+  if (nemesis.leader() === leader) nemesis.reached(stalled);
+  nemesis.release(followers, [leader]);
 }
 
-function* handOver(story: EtcdNemesis): Script {
-  const leader = yield* story.untilLeader();
+function* transferLeadership(nemesis: EtcdNemesis): Script {
+  const leader = yield* nemesis.untilLeader();
   if (leader === 0) return;
-  yield* story.admin('moveLeader', story.random.pick(story.others(leader)), leader);
+  yield* nemesis.admin('moveLeader', nemesis.random.pick(nemesis.others(leader)), leader);
 }
 
 export const leaseHandOvers: EtcdScenario = {
   name: 'lease-handovers',
   description:
-    'Leases end while the leader hands over again and again, followers are restarted and the log stands still: with their remaining time in the log, none lasts for ever.',
+    'Leases expire during repeated leadership transfers, follower restarts and commit stalls. With TTL checkpoints in the log, no lease may live forever.',
   machines: {
     etcd: etcd({
       members: 3,
@@ -53,27 +53,27 @@ export const leaseHandOvers: EtcdScenario = {
   durationMs: 50_000,
   workload: roles(
     [
-      { clients: 1, workload: mourner() },
+      { clients: 1, workload: expiryWatcher() },
       { clients: 2, workload: leasesOneByOne() },
       { clients: 1, workload: leasesTogether() },
     ],
     lateRenewals(),
   ),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      // Each leader stays for the time that its leases' bound counts on.
+      // Each leader stays for at least `handOverMs`, which the bound on lease lifetime assumes.
       for (let part = 1; part <= parts; part++) {
-        yield* story.sleepBetween(handOverMs / parts, handOverMs / parts + 400);
-        if (part < parts) yield* story.random.pick([restartFollower, standStill, standStill])(story);
+        yield* nemesis.sleepBetween(handOverMs / parts, handOverMs / parts + 400);
+        if (part < parts) yield* nemesis.random.pick([restartFollower, stallCommits, stallCommits])(nemesis);
       }
-      yield* handOver(story);
+      yield* transferLeadership(nemesis);
     }
   },
-  check: judgeHandOvers,
+  check: checkLeaseLifetimes,
   sometimes: [
     { goal: restarted },
-    { goal: stood },
+    { goal: stalled },
     { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'ended') },
     { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],

@@ -5,11 +5,11 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 export const longWayBack: EtcdScenario = {
   name: 'long-way-back',
   description:
-    'Members are away, cut off or down, until the others have thrown away the log that they lack: they come back by a snapshot, and some crash while they install it.',
+    'Members are partitioned or down until the entries they lack are compacted. They catch up from a snapshot, and some crash while installing it.',
   machines: {
     etcd: etcd({
       members: 3,
-      // Small numbers, so that a few seconds away are long; etcd's own tests use them.
+      // Small values, as in etcd's own tests, so that a few seconds of absence require a snapshot.
       snapshotCount: 50,
       catchUpEntries: 10,
     }),
@@ -17,25 +17,25 @@ export const longWayBack: EtcdScenario = {
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 15 }),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      const [away = 0] = story.some(1);
-      const crashes = story.random.chance(1, 2);
-      if (crashes) story.crash(away);
-      else story.isolate(away);
-      yield* story.sleepBetween(1000, 3000);
-      const slow = story.random.chance(1, 2);
-      if (slow) story.slowDisk(away, { syncMinMs: 10, syncMeanMs: 40 });
-      if (crashes) story.restart(away);
-      else story.heal();
+      const [away = 0] = nemesis.some(1);
+      const crashes = nemesis.random.chance(1, 2);
+      if (crashes) nemesis.crash(away);
+      else nemesis.isolate(away);
+      yield* nemesis.sleepBetween(1000, 3000);
+      const slow = nemesis.random.chance(1, 2);
+      if (slow) nemesis.slowDisk(away, { syncMinMs: 10, syncMeanMs: 40 });
+      if (crashes) nemesis.restart(away);
+      else nemesis.heal();
       if (slow) {
-        // Somewhere between the snapshot's arrival and its taking effect.
-        yield* story.sleepBetween(50, 500);
-        yield* story.bounce(away, story.random.between(50, 300));
+        // Aim the crash between the snapshot's arrival and its installation.
+        yield* nemesis.sleepBetween(50, 500);
+        yield* nemesis.bounce(away, nemesis.random.between(50, 300));
       }
-      yield* story.sleepBetween(300, 1500);
-      if (slow) story.slowDisk(away, usualDisk);
+      yield* nemesis.sleepBetween(300, 1500);
+      if (slow) nemesis.slowDisk(away, usualDisk);
     }
   },
   sometimes: [

@@ -3,23 +3,23 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 export const lossyNetwork: EtcdScenario = {
   name: 'lossy-network',
-  description: 'Every link loses, doubles and reorders messages, worse and worse, with calm in between.',
+  description: 'Every link drops, duplicates and reorders messages, in increasingly severe bursts.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (let storm = 1; ; storm++) {
-      story.links({
+      nemesis.links({
         lossPer10k: Math.min(8000, 2000 + 1500 * storm),
-        duplicatePer10k: story.random.between(0, 2000),
+        duplicatePer10k: nemesis.random.between(0, 2000),
         reorderPer10k: 10_000,
-        delayMeanMs: story.random.between(1, 25),
+        delayMeanMs: nemesis.random.between(1, 25),
       });
-      yield* story.sleepBetween(2000, 5000);
-      story.links({});
-      yield* story.sleepBetween(500, 1500);
+      yield* nemesis.sleepBetween(2000, 5000);
+      nemesis.links({});
+      yield* nemesis.sleepBetween(500, 1500);
     }
   },
   sometimes: [

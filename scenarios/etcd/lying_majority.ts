@@ -2,37 +2,37 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const lost = 'after the power failure the cluster had committed less than before';
-const kept = 'the cluster came back with all it had committed, by luck';
+const kept = 'the cluster happened to recover everything that it had committed';
 
 export const lyingMajority: EtcdScenario = {
   name: 'lying-majority',
   description:
-    'Most disks lie about fsync, and then the power fails: more than Raft survives. What was promised until then must hold; the writes that are lost are reported as what they are.',
+    'A majority of disks ignore fsync, then the power fails, which is more than Raft tolerates. All guarantees must hold until then, and lost writes are reported as expected losses.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    yield* story.sleepBetween(500, 4000);
-    story.unrestricted();
-    const liars = story.some(story.majority);
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    yield* nemesis.sleepBetween(500, 4000);
+    nemesis.unrestricted();
+    const liars = nemesis.some(nemesis.majority);
     for (;;) {
-      for (const liar of liars) story.diskFaults(liar, { lyingSync: true });
-      yield* story.sleepBetween(500, 4000);
-      const before = story.commitIndex(story.leader());
-      const mode = story.random.pick(['drop', 'drop', 'keep'] as const);
-      for (const member of story.members) story.crash(member, mode);
-      yield* story.sleepBetween(50, 500);
-      for (const liar of liars) story.diskFaults(liar, {});
-      for (const member of story.random.shuffle(story.members)) {
-        story.restart(member);
-        yield* story.sleepBetween(0, 200);
+      for (const liar of liars) nemesis.diskFaults(liar, { lyingSync: true });
+      yield* nemesis.sleepBetween(500, 4000);
+      const before = nemesis.commitIndex(nemesis.leader());
+      const mode = nemesis.random.pick(['drop', 'drop', 'keep'] as const);
+      for (const member of nemesis.members) nemesis.crash(member, mode);
+      yield* nemesis.sleepBetween(50, 500);
+      for (const liar of liars) nemesis.diskFaults(liar, {});
+      for (const member of nemesis.random.shuffle(nemesis.members)) {
+        nemesis.restart(member);
+        yield* nemesis.sleepBetween(0, 200);
       }
-      const leader = yield* story.untilLeader(8000);
-      if (leader !== 0) story.reached(story.commitIndex(leader) < before ? lost : kept);
-      // Members whose logs are shorter than their leader knows may have stopped.
-      for (const member of story.members) story.restart(member);
+      const leader = yield* nemesis.untilLeader(8000);
+      if (leader !== 0) nemesis.reached(nemesis.commitIndex(leader) < before ? lost : kept);
+      // A member may have stopped because its log was shorter than the leader expected.
+      for (const member of nemesis.members) nemesis.restart(member);
     }
   },
   sometimes: [{ goal: lost }, { goal: kept }],

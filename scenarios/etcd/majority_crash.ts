@@ -4,29 +4,29 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 export const majorityCrash: EtcdScenario = {
   name: 'majority-crash',
   description:
-    'While the other followers lag behind, the leader and the majority that has every write lose power at the same instant, and with it whatever their disks had not synced.',
+    'While the other followers lag, the leader and the majority that has every write lose power at the same instant, along with all unsynced data.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 25 }),
-  *nemesis(story) {
-    for (const member of story.members) story.slowDisk(member, { syncMinMs: 2, syncMeanMs: 12 });
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 2, syncMeanMs: 12 });
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(1000, 3000);
-      const leader = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(1000, 3000);
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const victims = [leader, ...story.some(story.majority - 1, story.others(leader))];
-      // What the others would have kept for them must not save the victims: then only their own disks can.
-      story.hold([leader], story.others(...victims));
-      yield* story.sleepBetween(100, 600);
-      const mode = story.random.pick(['drop', 'drop', 'tear', 'random'] as const);
-      for (const victim of victims) story.crash(victim, mode);
-      story.heal();
-      yield* story.sleepBetween(100, 1500);
-      for (const victim of story.random.shuffle(victims)) {
-        story.restart(victim);
-        yield* story.sleepBetween(0, 300);
+      const victims = [leader, ...nemesis.some(nemesis.majority - 1, nemesis.others(leader))];
+      // Keep new entries from the other members, so that only the victims' own disks can preserve them.
+      nemesis.hold([leader], nemesis.others(...victims));
+      yield* nemesis.sleepBetween(100, 600);
+      const mode = nemesis.random.pick(['drop', 'drop', 'tear', 'random'] as const);
+      for (const victim of victims) nemesis.crash(victim, mode);
+      nemesis.heal();
+      yield* nemesis.sleepBetween(100, 1500);
+      for (const victim of nemesis.random.shuffle(victims)) {
+        nemesis.restart(victim);
+        yield* nemesis.sleepBetween(0, 300);
       }
     }
   },

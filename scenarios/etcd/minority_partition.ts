@@ -1,38 +1,38 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const overwritten = 'entries that only the minority had were overwritten after the healing';
+const overwritten = 'entries that only the minority had were overwritten after the partition healed';
 
 export const minorityPartition: EtcdScenario = {
   name: 'minority-partition',
   description:
-    'The cluster splits into a majority and a minority that holds the leader; both are written to; then the split heals.',
+    'The cluster is partitioned into a majority and a minority that contains the leader. Clients write to both, then the partition heals.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(1000, 3000);
-      const leader = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(1000, 3000);
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      const companions = story.some(
-        Math.max(0, story.members.length - story.majority - 1),
-        story.others(leader),
+      const companions = nemesis.some(
+        Math.max(0, nemesis.members.length - nemesis.majority - 1),
+        nemesis.others(leader),
       );
       const minority = [leader, ...companions];
-      story.note(`splitting off ${minority.map((member) => `n${member}`).join(' and ')}`);
-      story.partition(minority, story.others(...minority));
-      yield* story.sleepBetween(2500, 5000);
-      story.heal();
-      yield* story.sleepBetween(1000, 2000);
+      nemesis.note(`splitting off ${minority.map((member) => `n${member}`).join(' and ')}`);
+      nemesis.partition(minority, nemesis.others(...minority));
+      yield* nemesis.sleepBetween(2500, 5000);
+      nemesis.heal();
+      yield* nemesis.sleepBetween(1000, 2000);
     }
   },
   sometimes: [
     { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
     {
-      goal: 'a client did not learn what became of its write',
+      goal: 'a write had an unknown outcome',
       when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],

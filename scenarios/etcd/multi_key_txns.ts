@@ -1,37 +1,37 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { judgeMultiKeyTxns, multiKeyTxns } from '../workloads/multi_key_txns.ts';
+import { checkMultiKeyTxns, multiKeyTxns } from '../workloads/multi_key_txns.ts';
 
-const unknownTxn = 'a client did not learn whether its txn was done';
+const unknownTxn = 'a txn had an unknown outcome';
 const caughtUp = 'a member that had lost power in the middle of txns caught up';
 
-export const multiKeyTxnsStory: EtcdScenario = {
+export const multiKeyTxnsScenario: EtcdScenario = {
   name: 'multi-key-txns',
   description:
-    'Groups of keys are written, exchanged and read in single txns, some of them nested, while members lose power and leaders are cut off: nobody sees a part of a txn.',
+    'Txns, some of them nested, write, swap and read groups of keys while members lose power and leaders are partitioned. No client may see a partial txn.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
   workload: multiKeyTxns({ pauseMeanMs: 25 }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      const leader = yield* story.untilLeader();
-      yield* story.sleepBetween(200, 1500);
-      if (leader !== 0 && story.random.chance(1, 2)) {
-        story.isolate(leader);
-        yield* story.untilLeader(4000, leader);
-        yield* story.sleepBetween(0, 500);
-        story.heal();
+      const leader = yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(200, 1500);
+      if (leader !== 0 && nemesis.random.chance(1, 2)) {
+        nemesis.isolate(leader);
+        yield* nemesis.untilLeader(4000, leader);
+        yield* nemesis.sleepBetween(0, 500);
+        nemesis.heal();
         continue;
       }
-      const victims = story.some(story.random.between(1, story.members.length));
-      for (const member of victims) story.crash(member);
-      yield* story.sleepBetween(20, 800);
-      for (const member of victims) story.restart(member);
+      const victims = nemesis.some(nemesis.random.between(1, nemesis.members.length));
+      for (const member of victims) nemesis.crash(member);
+      yield* nemesis.sleepBetween(20, 800);
+      for (const member of victims) nemesis.restart(member);
       const [first = 1] = victims;
-      if (yield* story.untilCaughtUp(first, 4000)) story.reached(caughtUp);
+      if (yield* nemesis.untilCaughtUp(first, 4000)) nemesis.reached(caughtUp);
     }
   },
-  check: judgeMultiKeyTxns,
+  check: checkMultiKeyTxns,
   sometimes: [
     { goal: unknownTxn, when: ({ services }) => services.etcd.facts.unknownOperations > 0 },
     { goal: caughtUp },

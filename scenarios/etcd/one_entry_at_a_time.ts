@@ -5,61 +5,64 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const overwritten = 'entries of one leader were overwritten by another';
 
-/** The leader goes on with one friend: without the others, or without a part of what it says to them. */
-function* fewFriends(story: EtcdNemesis): Script {
-  const leader = yield* story.untilLeader();
+/**
+ * Lets the leader replicate to one follower only, by dropping its appends to the rest or by partitioning
+ * them.
+ */
+function* replicateToMinority(nemesis: EtcdNemesis): Script {
+  const leader = yield* nemesis.untilLeader();
   if (leader === 0) return;
-  const [friend = 1, ...far] = story.random.shuffle(story.others(leader));
-  story.cutOneWay([leader, ...far], far, ['MsgApp']);
-  yield* story.sleepBetween(50, 600);
-  if (story.random.chance(2, 3)) story.partition([leader, friend], far);
-  // Whoever the others elect is heard, but gets no entries across.
-  yield* story.untilLeader(4000, leader);
-  yield* story.sleepBetween(50, 600);
-  story.heal();
+  const [ally = 1, ...far] = nemesis.random.shuffle(nemesis.others(leader));
+  nemesis.partitionOneWay([leader, ...far], far, ['MsgApp']);
+  yield* nemesis.sleepBetween(50, 600);
+  if (nemesis.random.chance(2, 3)) nemesis.partition([leader, ally], far);
+  // A leader elected by the rest can send heartbeats, but its appends are dropped.
+  yield* nemesis.untilLeader(4000, leader);
+  yield* nemesis.sleepBetween(50, 600);
+  nemesis.heal();
 }
 
-/** The leader is out of the way, and the others go on without it; now and then their new leader, too, is lost at once. */
-function* changeOfGuard(story: EtcdNemesis): Script {
-  const leader = story.leader();
+/** Isolates the leader until a new one is elected. Often partitions the new leader right away too. */
+function* replaceLeader(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
   if (leader === 0) return;
-  story.isolate(leader);
-  const next = yield* story.untilLeader(4000, leader);
-  yield* story.sleepBetween(1, 400);
-  story.heal();
-  if (next === 0 || story.random.chance(1, 3)) return;
-  const [friend = next] = story.some(1, story.others(next, leader));
-  const gone = story.random.chance(1, 2) ? [next] : [next, friend];
-  story.partition(gone, story.others(...gone));
-  yield* story.sleepBetween(500, 3500);
-  story.heal();
+  nemesis.isolate(leader);
+  const next = yield* nemesis.untilLeader(4000, leader);
+  yield* nemesis.sleepBetween(1, 400);
+  nemesis.heal();
+  if (next === 0 || nemesis.random.chance(1, 3)) return;
+  const [ally = next] = nemesis.some(1, nemesis.others(next, leader));
+  const gone = nemesis.random.chance(1, 2) ? [next] : [next, ally];
+  nemesis.partition(gone, nemesis.others(...gone));
+  yield* nemesis.sleepBetween(500, 3500);
+  nemesis.heal();
 }
 
-function* leaderDown(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  if (leader !== 0) yield* story.bounce(leader, story.random.between(100, 2500));
+function* leaderDown(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  if (leader !== 0) yield* nemesis.bounce(leader, nemesis.random.between(100, 2500));
 }
 
 export const oneEntryAtATime: EtcdScenario = {
   name: 'one-entry-at-a-time',
   description:
-    'Appends carry one entry each and travel slowly, while leaders are left with few friends, lose their voice or go down, one after the other.',
+    'Each append carries one entry over slow links, while successive leaders are left in a minority, lose their appends or crash.',
   machines: { etcd: etcd({ members: 5, messageBytesMax: 1, snapshotCount: 100, catchUpEntries: 20 }) },
   clients: 5,
   durationMs: 40_000,
   links: { delayMinNs: 10 * nsPerMs, delayMeanNs: 15 * nsPerMs },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 120 }),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(100, 1500);
-      yield* fewFriends(story);
-      if (story.random.chance(3, 4)) yield* changeOfGuard(story);
-      else yield* leaderDown(story);
+      yield* nemesis.sleepBetween(100, 1500);
+      yield* replicateToMinority(nemesis);
+      if (nemesis.random.chance(3, 4)) yield* replaceLeader(nemesis);
+      else yield* leaderDown(nemesis);
     }
   },
   sometimes: [
     { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
-    { goal: 'three leaders in a run', when: ({ services }) => services.etcd.facts.leaderTerms > 2 },
+    { goal: 'three leaders were elected in one run', when: ({ services }) => services.etcd.facts.leaderTerms > 2 },
   ],
 };

@@ -1,38 +1,38 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const deafSteppedDown = 'a leader that could speak but not hear stepped down';
-const muteStayed = 'a follower that could hear but not speak did not depose the leader';
+const deafSteppedDown = 'a leader that could send but not receive stepped down';
+const muteStayed = 'a follower that could receive but not send did not depose the leader';
 
 export const oneWayLink: EtcdScenario = {
   name: 'one-way-link',
   description:
-    'Links fail in one direction: first the leader can speak but not hear, then a follower can hear but not speak.',
+    'Links fail in one direction: first the leader can send but not receive, then a follower can receive but not send.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(800, 2000);
-      const deaf = yield* story.untilLeader();
+      yield* nemesis.sleepBetween(800, 2000);
+      const deaf = yield* nemesis.untilLeader();
       if (deaf === 0) continue;
-      story.note(`n${deaf} can speak, but not hear`);
-      story.cutOneWay(story.others(deaf), [deaf]);
-      if (yield* story.until(() => !story.believesToLead(deaf), 5000)) story.reached(deafSteppedDown);
-      yield* story.sleepBetween(200, 1000);
-      story.heal();
+      nemesis.note(`n${deaf} can send but not receive`);
+      nemesis.partitionOneWay(nemesis.others(deaf), [deaf]);
+      if (yield* nemesis.until(() => !nemesis.believesItLeads(deaf), 5000)) nemesis.reached(deafSteppedDown);
+      yield* nemesis.sleepBetween(200, 1000);
+      nemesis.heal();
 
-      const leader = yield* story.untilLeader();
+      const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
-      yield* story.sleepBetween(800, 1500);
-      const [mute = 1] = story.some(1, story.others(leader));
-      story.note(`n${mute} can hear, but not speak`);
-      story.cutOneWay([mute], story.others(mute));
-      yield* story.sleepBetween(2500, 4000);
-      if (story.leader() === leader) story.reached(muteStayed);
-      story.heal();
+      yield* nemesis.sleepBetween(800, 1500);
+      const [mute = 1] = nemesis.some(1, nemesis.others(leader));
+      nemesis.note(`n${mute} can receive but not send`);
+      nemesis.partitionOneWay([mute], nemesis.others(mute));
+      yield* nemesis.sleepBetween(2500, 4000);
+      if (nemesis.leader() === leader) nemesis.reached(muteStayed);
+      nemesis.heal();
     }
   },
   sometimes: [{ goal: deafSteppedDown }, { goal: muteStayed }],

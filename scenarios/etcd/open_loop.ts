@@ -3,13 +3,13 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { turnedAwayTopic } from '../workloads/traffic.ts';
 
-const turnedAway = 'so much arrived while a disk stood still that some was turned away';
-const workedOff = 'the cluster worked off what had piled up, and kept up again';
+const shed = 'operations were shed because too many queued up during a disk stall';
+const backlogCleared = 'the cluster cleared its backlog and kept up again';
 
 export const openLoop: EtcdScenario = {
   name: 'open-loop',
   description:
-    'Operations arrive whether the cluster answers or not. The leader’s disk stands still and others are slow; what arrives piles up, and must be worked off when the disks go on.',
+    'Operations arrive at their own rate, regardless of responses. The leader’s disk stalls and others are slow, and the cluster must clear the backlog when they recover.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 8,
   durationMs: 25_000,
@@ -21,25 +21,25 @@ export const openLoop: EtcdScenario = {
     pauseMeanMs: 40,
     waitingMax: 24,
   }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      const leader = yield* story.untilLeader();
-      yield* story.sleepBetween(500, 2500);
-      if (leader === 0 || !story.stallDisk(leader)) continue;
-      const slow = story.some(story.majority - 1, story.others(leader));
-      for (const member of slow) story.slowDisk(member, { syncMinMs: 50, syncMeanMs: 600 });
-      yield* story.sleepBetween(500, 4000);
-      story.releaseDisk(leader);
-      for (const member of slow) story.slowDisk(member, usualDisk);
-      const next = yield* story.untilLeader();
-      const before = story.commitIndex(next);
-      // More than arrives in that time.
-      const many = story.clientCount * 50;
-      if (yield* story.until(() => story.commitIndex(next) > before + many, 3000)) story.reached(workedOff);
+      const leader = yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(500, 2500);
+      if (leader === 0 || !nemesis.stallDisk(leader)) continue;
+      const slow = nemesis.some(nemesis.majority - 1, nemesis.others(leader));
+      for (const member of slow) nemesis.slowDisk(member, { syncMinMs: 50, syncMeanMs: 600 });
+      yield* nemesis.sleepBetween(500, 4000);
+      nemesis.releaseDisk(leader);
+      for (const member of slow) nemesis.slowDisk(member, usualDisk);
+      const next = yield* nemesis.untilLeader();
+      const before = nemesis.commitIndex(next);
+      // Enough commits to show that the cluster is draining a backlog.
+      const many = nemesis.clientCount * 50;
+      if (yield* nemesis.until(() => nemesis.commitIndex(next) > before + many, 3000)) nemesis.reached(backlogCleared);
     }
   },
   sometimes: [
-    { goal: turnedAway, when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic) },
-    { goal: workedOff },
+    { goal: shed, when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic) },
+    { goal: backlogCleared },
   ],
 };

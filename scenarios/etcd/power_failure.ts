@@ -1,29 +1,29 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const cameBack = 'all members were without power at once, and the cluster came back';
+const cameBack = 'all members lost power at once, and the cluster recovered';
 
 export const powerFailure: EtcdScenario = {
   name: 'power-failure',
   description:
-    'The whole machine room loses power under load; when it comes back, only what was synced is left, and no acknowledged write may be missing.',
+    'All members lose power at once under load. Only synced data is sure to survive, and no acknowledged write may be lost.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 20 }),
-  *nemesis(story) {
-    for (const member of story.members) story.slowDisk(member, { syncMinMs: 2, syncMeanMs: 12 });
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 2, syncMeanMs: 12 });
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(800, 3500);
-      const mode = story.random.pick(['drop', 'tear', 'random'] as const);
-      for (const member of story.members) story.crash(member, mode);
-      yield* story.sleepBetween(200, 1000);
-      for (const member of story.random.shuffle(story.members)) {
-        story.restart(member);
-        yield* story.sleepBetween(0, 100);
+      yield* nemesis.sleepBetween(800, 3500);
+      const mode = nemesis.random.pick(['drop', 'tear', 'random'] as const);
+      for (const member of nemesis.members) nemesis.crash(member, mode);
+      yield* nemesis.sleepBetween(200, 1000);
+      for (const member of nemesis.random.shuffle(nemesis.members)) {
+        nemesis.restart(member);
+        yield* nemesis.sleepBetween(0, 100);
       }
-      if ((yield* story.untilLeader(8000)) !== 0) story.reached(cameBack);
+      if ((yield* nemesis.untilLeader(8000)) !== 0) nemesis.reached(cameBack);
     }
   },
   sometimes: [

@@ -4,14 +4,14 @@ import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { judgeAlarms, noSpace } from '../workloads/space.ts';
+import { checkSpaceAlarm, noSpace } from '../workloads/space.ts';
 import { noted } from '../workloads/traffic.ts';
 
 const prefix = 'big/';
 
 const quotaWindDownMs = 20_000;
 
-/** The first client makes room when there is none; the others write until there is none. */
+/** The first client frees space when the quota is reached. The others fill the database. */
 const quotaLoad: Workload = (client) => (client.number === 1 ? makeRoom(client) : fill(client));
 
 function* fill(client: WorkloadClient): Script {
@@ -29,7 +29,7 @@ function* fill(client: WorkloadClient): Script {
     if (put.message !== noSpace) continue;
     refused = true;
     client.note('full', {});
-    // What does not grow goes on: reading and deleting.
+    // Reads and deletes still work when the database is full.
     const got = yield* etcd.get(key);
     const deleted = yield* etcd.delete(key);
     if (got.status === 'ok' && deleted.status === 'ok') client.note('deleted', {});
@@ -37,7 +37,7 @@ function* fill(client: WorkloadClient): Script {
   }
 }
 
-/** What a person does: deletes, compacts, defragments every member, and disarms the alarm. */
+/** Follows the operator's procedure: delete, compact, defragment every member, and disarm the alarm. */
 function* makeRoom(client: WorkloadClient): Script {
   const { etcd } = client;
   for (let quiet = 0; ;) {
@@ -52,7 +52,7 @@ function* makeRoom(client: WorkloadClient): Script {
       const disarm: ClientRequest = { kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID, alarm } };
       yield* etcd.call(disarm);
     }
-    // A member that lags may still apply what does not fit, and raise its alarm.
+    // A lagging member may still apply a write that exceeds the quota, and raise its alarm later.
     quiet = client.over && alarms.length === 0 ? quiet + 1 : 0;
     if (quiet === 5) return;
   }
@@ -63,7 +63,7 @@ function* empty({ etcd, members }: WorkloadClient): Script<boolean> {
   if (deleted.status !== 'ok') return false;
   const now = yield* etcd.get(endOfKeys, { count_only: true });
   if (now.status !== 'ok') return false;
-  // Refused if nothing is new since the last time.
+  // This fails harmlessly if there is no new revision since the last compaction.
   yield* etcd.compact(now.response.header.revision, true);
   for (let member = 1; member <= members; member++) {
     yield* etcd.defragment(nodeId(member));
@@ -74,35 +74,35 @@ function* empty({ etcd, members }: WorkloadClient): Script<boolean> {
 export const quota: EtcdScenario = {
   name: 'quota',
   description:
-    'Writers fill the database until the quota stops them; then somebody deletes, compacts, defragments and disarms the alarm, while members crash.',
+    'Writers fill the database to its quota. An operator then deletes, compacts, defragments and disarms the alarm, while members crash.',
   machines: { etcd: etcd({ members: 3, quotaBytes: 700 * 1024, snapshotCount: 200, catchUpEntries: 20 }) },
   clients: 4,
   durationMs: 20_000,
   workload: quotaLoad,
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(1000, 4000);
-      const member = story.random.pick(story.members);
-      if (story.random.chance(1, 3)) {
-        const site = story.random.pick([
+      yield* nemesis.sleepBetween(1000, 4000);
+      const member = nemesis.random.pick(nemesis.members);
+      if (nemesis.random.chance(1, 3)) {
+        const site = nemesis.random.pick([
           'defragBeforeCopy',
           'defragBeforeRename',
           'beforeCommit',
           'afterCommit',
         ] as const);
-        story.failpoint(member, site, story.random.below(2));
-        yield* story.until(() => !story.isUp(member), 1500);
-      } else story.crash(member);
-      yield* story.sleepBetween(50, 1000);
-      story.restart(member);
+        nemesis.failpoint(member, site, nemesis.random.below(2));
+        yield* nemesis.until(() => !nemesis.isUp(member), 1500);
+      } else nemesis.crash(member);
+      yield* nemesis.sleepBetween(50, 1000);
+      nemesis.restart(member);
     }
   },
   windDownMs: quotaWindDownMs,
-  check: judgeAlarms,
+  check: checkSpaceAlarm,
   sometimes: [
     noted('the database was full', 'full'),
-    noted('a full database still answered and deleted', 'deleted'),
+    noted('a full database still served reads and deletes', 'deleted'),
     noted('a write succeeded after the alarm was disarmed', 'room'),
   ],
 };

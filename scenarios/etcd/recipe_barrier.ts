@@ -12,16 +12,16 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeTroubles, Topic, troubleWords, withoutGaps } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 2;
-/** Participants of every round: clients 1 to 3. Client 4 keeps the gate before each round. */
+/** Clients 1 to 3 take part in every round. Client 4 opens and closes the gate that precedes each round. */
 export const participants = 3;
 const gate = bytes('gate');
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 export const barrierParts = {
   barrier: (session: Session, round: string, name: string): Pick<DoubleBarrier, 'enter' | 'leave'> =>
     new DoubleBarrier(session, bytes(round), participants, bytes(name)),
@@ -38,7 +38,7 @@ const came = new Topic<Round>('barrier-came');
 const passed = new Topic<Round>('barrier-passed');
 const leaving = new Topic<Round>('barrier-leaving');
 const left = new Topic<Round>('barrier-left');
-/** The session was lost after the participant had been let in. */
+/** The participant lost its session after entering the barrier. */
 const dropped = new Topic<Round>('barrier-dropped');
 const cameAgain = new Topic<Round>('barrier-came-again');
 
@@ -50,7 +50,7 @@ export function barrierWorkload(parts: typeof barrierParts = barrierParts): Work
 }
 
 function* idle(): Script {
-  // Rounds have a fixed number of participants.
+  // Extra clients do nothing, because a round has a fixed number of participants.
 }
 
 function* keeper(client: WorkloadClient): Script {
@@ -83,7 +83,9 @@ function* participant(client: WorkloadClient, parts: typeof barrierParts): Scrip
   }
 }
 
-/** False: not let in, because the time was up or the session was lost; the participant may come again. */
+/**
+ * Returns false if the participant did not enter, because of a timeout or a lost session. It may then retry.
+ */
 function* takePart(client: WorkloadClient, round: string, parts: typeof barrierParts): Script<boolean> {
   const { etcd, random } = client;
   const opened = yield* openSession(etcd, ttlSeconds, 3000);
@@ -93,7 +95,7 @@ function* takePart(client: WorkloadClient, round: string, parts: typeof barrierP
   const crashes = random.chance(1, 4);
   const entered = yield* barrier.enter(crashes ? random.below(300) : 5000);
   if (entered.status !== 'ok') {
-    // A process that dies leaves what it wrote until its lease ends; one that gives up takes it along.
+    // A crashed process leaves its key until the lease expires. One that times out removes its key.
     if (crashes) yield* session.abandon();
     else yield* session.close(3000);
     return false;
@@ -131,10 +133,10 @@ function barrierFacts(observed: Observed): { readonly rounds: number; readonly c
   return { rounds: rounds.size, cameAgain: again.length };
 }
 
-function judgeBarrier(observed: Observed): PropertyReport[] {
+function checkBarrierProperties(observed: Observed): PropertyReport[] {
   const entries = passagesOf(observed, came, passed);
-  // Who lost a session, before or after it was let in, has left as far as the others can know; so may have who was still waiting when
-  // the run ended.
+  // Exclude rounds in which a participant lost its session, because the others must treat it as having left.
+  // Also exclude rounds in which one was still waiting when the run ended.
   const broken = new Set([...dropped.of(observed), ...cameAgain.of(observed)].map(({ data }) => data.round));
   for (const { round, returnNs } of entries) if (returnNs === null) broken.add(round);
   const exits = passagesOf(observed, leaving, left).filter(({ round }) => !broken.has(round));
@@ -149,7 +151,7 @@ function judgeBarrier(observed: Observed): PropertyReport[] {
       {
         id: 'barrier/enter-together',
         guarantee:
-          'nobody passes a double barrier before every participant has come (etcd: recipe.DoubleBarrier)',
+          'no participant passes a double barrier before all have arrived (etcd: recipe.DoubleBarrier)',
       },
       msg('check/arrivals', '{count} arrivals', { count: entries.length }),
       checkBarrier(entries, participants),
@@ -158,7 +160,7 @@ function judgeBarrier(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'barrier/leave-together',
-        guarantee: 'nobody has left a double barrier before all have, or their sessions ended',
+        guarantee: 'no participant finishes leaving a double barrier before all have left or lost their sessions',
       },
       msg('check/departures', '{count} departures', { count: exits.length }),
       checkBarrier(exits, participants),
@@ -167,7 +169,7 @@ function judgeBarrier(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'barrier/blocks-while-held',
-        guarantee: 'nobody passes a barrier while it is held (etcd: recipe.Barrier)',
+        guarantee: 'no client passes a barrier while it is held (etcd: recipe.Barrier)',
       },
       msg('check/crossings', '{count} crossings', { count: crossings.length }),
       checkGate(closuresOf(observed), crossings),
@@ -178,18 +180,18 @@ function judgeBarrier(observed: Observed): PropertyReport[] {
 
 export const recipeBarrier: EtcdScenario = withoutGaps({
   name: 'recipe-barrier',
-  description: `Three clients work in rounds that all begin and all end together, behind a gate that a fourth opens and closes, ${troubleWords}; some die while they wait, and come again.`,
+  description: `Three clients enter and leave rounds together, behind a gate that a fourth opens and closes, ${faultsDescription}. Some crash while waiting, and retry.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: barrierWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     { goal: 'five rounds were finished', when: (observed) => barrierFacts(observed).rounds >= 5 },
     {
-      goal: 'a participant died waiting, came again, and its round was finished',
+      goal: 'a participant crashed while waiting, retried, and finished its round',
       when: (observed) => barrierFacts(observed).cameAgain > 0,
     },
   ],
-  check: judgeBarrier,
+  check: checkBarrierProperties,
 });

@@ -7,22 +7,25 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const prefix = bytes('config/');
-/** Changed together, always. */
+/** These two keys always change together. */
 const pair = ['limits', 'routes'].map(bytes);
-/** Changed now and then: who misses it does not find out by the next change. */
+/** This key changes rarely, so the next update does not hide a missed change. */
 const theme = bytes('theme');
-/** After the last fault the configuration is changed once more, read after a while, and followed for longer. */
+/**
+ * After the last fault, the publisher updates once more and reads the result after `settleMs`. Followers keep
+ * running for `followOnMs`.
+ */
 const settleMs = 5000;
 const followOnMs = 12_000;
 
 type AnyFollower = Pick<ConfigFollower, 'next' | 'snapshots'>;
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 const configParts = {
   follow: (etcd: EtcdClient): AnyFollower => new ConfigFollower(etcd, prefix),
 };
@@ -30,11 +33,14 @@ const configParts = {
 const view = new Topic<{ readonly follower: string; readonly revision: number; readonly content: string }>(
   'config-view',
 );
-const again = new Topic<null>('config-read-again');
+const reloaded = new Topic<null>('config-read-again');
 const last = new Topic<{ readonly content: string }>('config-last');
 const mixed = new Topic<{ readonly content: string }>('config-mixed');
 
-/** The first client changes several values at a time and compacts the history behind it; the others follow, and start again now and then. */
+/**
+ * The first client updates several values at a time and compacts the history. The others follow the
+ * configuration and restart occasionally.
+ */
 export function configWorkload(parts: typeof configParts = configParts): Workload {
   return (client) => (client.number === 1 ? publisher(client) : follower(client, parts));
 }
@@ -45,7 +51,7 @@ function* publisher(client: WorkloadClient): Script {
     yield* client.sleep(random.below(400));
     const published = yield* publishEpoch(client, epoch, random.chance(1, 3));
     if (published.status !== 'ok' || published.value === null) continue;
-    // So that whoever was cut off for a moment finds its place in the history gone.
+    // Compact, so that a briefly partitioned follower cannot resume its watch.
     if (random.chance(1, 4)) yield* etcd.compact(published.value);
   }
   for (let epoch = 1_000_000; ; epoch++) {
@@ -86,9 +92,9 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
       if (client.over && overNs === Infinity) overNs = now;
       if (now > overNs + followOnMs * nsPerMs) return;
       const configuration = yield* following.next(500);
-      if (following.snapshots > Math.max(1, snapshots)) again.note(client, null);
+      if (following.snapshots > Math.max(1, snapshots)) reloaded.note(client, null);
       ({ snapshots } = following);
-      // Who is to see the end must not start again shortly before it.
+      // Do not restart near the end, because this follower must see the final configuration.
       if (client.over) steps = Math.max(steps, 2);
       if (configuration === null) continue;
       const values = [...configuration.values].map(([key, value]) => [text(key), text(value)] as const);
@@ -100,20 +106,20 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
   }
 }
 
-function configFacts(observed: Observed): { readonly views: number; readonly readAgain: number } {
-  return { views: view.of(observed).length, readAgain: again.of(observed).length };
+function configFacts(observed: Observed): { readonly views: number; readonly reloads: number } {
+  return { views: view.of(observed).length, reloads: reloaded.of(observed).length };
 }
 
-/** Those that were following in the end: the last that each client started. */
+/** Returns the last follower that each client started. */
 function lastFollowers(views: readonly View[], clientOf: (position: number) => string): string[] {
   return [...new Map(views.map(({ follower: name }, at) => [clientOf(at), name])).values()];
 }
 
-function judgeConfig(observed: Observed): PropertyReport[] {
+function checkConfigRecipe(observed: Observed): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const [end] = last.of(observed);
-  const { readAgain } = configFacts(observed);
+  const { reloads } = configFacts(observed);
   const followers = lastFollowers(views, (position) => nameOf(notes[position] ?? { client: 0 }));
   const found = checkFollowers(
     views,
@@ -124,11 +130,11 @@ function judgeConfig(observed: Observed): PropertyReport[] {
       {
         id: 'config/convergence',
         guarantee:
-          'followers never go back, agree on each revision, and end with the last configuration (etcd API: watch, resumable)',
+          'followers never go back in time, agree at each revision, and end with the latest configuration (etcd API: watch, resumable)',
       },
-      msg('config/checked', '{views} views, {reloads} times all was read again', {
+      msg('config/checked', '{views} views, {reloads} full reloads', {
         views: views.length,
-        reloads: readAgain,
+        reloads,
       }),
       found,
       (position) => notes[position]?.ns ?? 0,
@@ -138,7 +144,7 @@ function judgeConfig(observed: Observed): PropertyReport[] {
       guarantee: 'values that were changed in one txn are seen together (etcd API: watch, atomic)',
       detail: msg('check/views', '{count} views', { count: views.length }),
       violations: mixed.of(observed).map((note) => ({
-        ...msg('config/mixed', '{client} had the configuration {content}, which nobody published', {
+        ...msg('config/mixed', '{client} saw the configuration {content}, which was never published', {
           client: nameOf(note),
           content: note.data.content,
         }),
@@ -150,19 +156,19 @@ function judgeConfig(observed: Observed): PropertyReport[] {
 
 export const recipeConfig: EtcdScenario = {
   name: 'recipe-config',
-  description: `A configuration changes all the time and its history is compacted away, ${troubleWords}; whoever follows it ends with the last.`,
+  description: `A configuration changes constantly and its history is compacted, ${faultsDescription}. Every follower must end with the latest version.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: configWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'a follower’s place in the history was compacted, and it read all again',
-      when: (observed) => configFacts(observed).readAgain > 0,
+      goal: 'a follower’s revision was compacted, and it reloaded everything',
+      when: (observed) => configFacts(observed).reloads > 0,
     },
-    { goal: 'it was followed to the end', when: (observed) => observed.woundDown },
+    { goal: 'all followers ran to completion', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  check: judgeConfig,
+  check: checkConfigRecipe,
 };

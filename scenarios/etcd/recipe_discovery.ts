@@ -11,21 +11,22 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 3;
 const service = bytes('services/shop');
 /**
- * From the end of a time to live to its key being gone everywhere, in a world that is well: the leader looks every 500 ms, asks again for
- * a revoke that was lost after 3 s, and there may be an election (2 s) after which every lease is as new.
+ * The longest time from a TTL running out to its key being deleted everywhere, in a healthy cluster. The
+ * leader scans every 500 ms and retries a lost revoke after 3 s. An election (2 s) may also reset every
+ * lease.
  */
 const slackMs = 8000;
-/** Watchers go on for this long after the last fault. */
+/** Watchers keep running for this long after the last fault. */
 const watchOnMs = ttlSeconds * 1000 + 2 * slackMs;
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 const discoveryParts = {
   register: (session: Session, instance: string) =>
     register(session, service, bytes(instance), bytes(`${instance}:80`), 3000),
@@ -33,7 +34,7 @@ const discoveryParts = {
 
 interface Life {
   readonly instance: string;
-  /** When the last renewal that was answered had been sent. */
+  /** When the last acknowledged renewal was sent. */
   readonly renewedNs: number;
 }
 
@@ -42,7 +43,10 @@ const crashing = new Topic<Life>('service-crashing');
 const quitting = new Topic<{ readonly instance: string }>('service-leaving');
 const listing = new Topic<{ readonly instance: string; readonly listed: boolean }>('service-listing');
 
-/** Odd clients run instances that live for a while, and leave or crash; even ones keep a list of those that are there. */
+/**
+ * Odd-numbered clients run instances that live for a while, then unregister or crash. Even-numbered clients
+ * watch the list of instances.
+ */
 export function discoveryWorkload(parts: typeof discoveryParts = discoveryParts): Workload {
   return (client) => (client.number % 2 === 1 ? instances(client, parts) : watcher(client));
 }
@@ -129,20 +133,20 @@ function discoveryFacts(observed: Observed): { readonly expired: number } {
   return { expired: new Set(gone.map(({ data }) => data.instance)).size };
 }
 
-function judgeDiscovery(observed: Observed): PropertyReport[] {
+function checkDiscoveryRecipe(observed: Observed): PropertyReport[] {
   const registrations = registrationsOf(observed);
   const notes = listing.of(observed);
   const sightings = notes.map((note): Sighting => ({ watcher: nameOf(note), ns: note.ns, ...note.data }));
-  // Watchers that were stopped in the middle prove nothing about the end.
+  // If the watchers were stopped early, skip the check of the final state.
   const calmNs = observed.woundDown ? observed.healedNs + (ttlSeconds * 1000 + slackMs) * nsPerMs : null;
   return [
     checkOf(
       {
         id: 'discovery/timely-removal',
         guarantee:
-          'an instance leaves the list when its lease is over, and not before: within its time to live and a bound of its crash while the cluster is well',
+          'a crashed instance stays listed until its lease expires, and in a healthy cluster is removed within its TTL plus a bounded delay',
       },
-      msg('discovery/checked', '{instances} instances, {expired} seen to leave after a crash', {
+      msg('discovery/checked', '{instances} instances, {expired} removed after a crash', {
         instances: registrations.length,
         expired: discoveryFacts(observed).expired,
       }),
@@ -154,25 +158,26 @@ function judgeDiscovery(observed: Observed): PropertyReport[] {
 
 export const recipeDiscovery: EtcdScenario = {
   name: 'recipe-discovery',
-  description: `Instances of a service come, live, leave and crash, and others keep a list of those that are there, ${troubleWords}.`,
+  description: `Service instances register, unregister and crash, and other clients watch the list of live instances, ${faultsDescription}.`,
   machines: {
     etcd: etcd({
       members: 3,
-      // A watcher that catches up by one revision a second lists the dead for longer than this story allows.
+      // Pinned, because a watcher that catches up at one revision per second would list dead instances for
+      // too long.
       watchSyncIntervalMs: 100,
     }),
   },
   clients: 4,
   durationMs: 20_000,
   workload: discoveryWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'three instances that crashed were seen to leave the list',
+      goal: 'three crashed instances were removed from the list',
       when: (observed) => discoveryFacts(observed).expired >= 3,
     },
-    { goal: 'the lists were followed to the end', when: (observed) => observed.woundDown },
+    { goal: 'all watchers ran to completion', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  check: judgeDiscovery,
+  check: checkDiscoveryRecipe,
 };

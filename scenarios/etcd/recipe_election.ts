@@ -13,22 +13,22 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeTroubles, Topic, troubleWords, withoutGaps } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 2;
 const electionName = bytes('election');
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 export const electionParts = {
   campaign: (session: Session, value: string) =>
     new Election(session, electionName).campaign(bytes(value), 6000),
   observer: (etcd: EtcdClient): Pick<LeaderObserver, 'next'> => new LeaderObserver(etcd, electionName),
 };
 
-const saying = new Topic<{ readonly value: string }>('election-saying');
-const elected = new Topic<{ readonly token: number; readonly askedNs: number }>('election-won');
+const proclaiming = new Topic<{ readonly value: string }>('election-saying');
+const elected = new Topic<{ readonly token: number; readonly requestedNs: number }>('election-won');
 const sure = new Topic<{ readonly token: number; readonly sureUntilNs: number }>('election-sure');
 const resigning = new Topic<{ readonly token: number }>('election-resigning');
 const refused = new Topic<{ readonly token: number }>('election-refused');
@@ -36,7 +36,10 @@ const seen = new Topic<{ readonly token: number; readonly value: string; readonl
   'election-seen',
 );
 
-/** The first client watches who leads; the others campaign, proclaim, and resign or sleep through their lease. */
+/**
+ * The first client observes the election. The others campaign, proclaim, and then resign or pause until their
+ * lease expires.
+ */
 export function electionWorkload(parts: typeof electionParts = electionParts): Workload {
   return (client) => (client.number === 1 ? observe(client, parts) : candidate(client, parts));
 }
@@ -53,18 +56,18 @@ function* observe(client: WorkloadClient, parts: typeof electionParts): Script {
 
 function* candidate(client: WorkloadClient, parts: typeof electionParts): Script {
   const { etcd, random } = client;
-  for (let said = 1; !client.over; said += 10) {
+  for (let sequence = 1; !client.over; sequence += 10) {
     yield* client.sleep(random.below(400));
     const opened = yield* openSession(etcd, ttlSeconds, 3000);
     if (opened.status !== 'ok') continue;
     const session = opened.value;
-    const askedNs = yield* etcd.now();
-    const value = `c${client.number}.${said}`;
-    saying.note(client, { value });
+    const requestedNs = yield* etcd.now();
+    const value = `c${client.number}.${sequence}`;
+    proclaiming.note(client, { value });
     const won = yield* parts.campaign(session, value);
     if (won.status === 'ok') {
-      elected.note(client, { token: won.value.token, askedNs });
-      yield* lead(client, session, won.value, said + 1);
+      elected.note(client, { token: won.value.token, requestedNs });
+      yield* lead(client, session, won.value, sequence + 1);
     }
     yield* session.close(3000);
   }
@@ -74,16 +77,16 @@ function* lead(client: WorkloadClient, session: Session, leadership: Ownership, 
   const { random } = client;
   const { token } = leadership;
   const election = new Election(session, electionName);
-  const naps = random.chance(1, 4);
-  for (let said = first; said < first + random.between(1, 5); said++) {
+  const pauses = random.chance(1, 4);
+  for (let sequence = first; sequence < first + random.between(1, 5); sequence++) {
     sure.note(client, { token, sureUntilNs: yield* session.aliveUntilNs() });
     yield* client.sleep(random.below(300));
-    if (naps) {
+    if (pauses) {
       yield* session.abandon();
       yield* client.sleep(random.between(1000, 7000));
     }
-    const value = `c${client.number}.${said}`;
-    saying.note(client, { value });
+    const value = `c${client.number}.${sequence}`;
+    proclaiming.note(client, { value });
     const proclaimed = yield* election.proclaim(leadership, bytes(value));
     if (proclaimed.status === 'lost') refused.note(client, { token });
     if (proclaimed.status !== 'ok') break;
@@ -96,13 +99,13 @@ function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[
   const given = new Map(resigning.of(observed).map(({ ns, data }) => [data.token, ns]));
   const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
   return elected.of(observed).map((note) => {
-    const { token, askedNs } = note.data;
+    const { token, requestedNs } = note.data;
     const releasedNs = given.get(token) ?? null;
     return {
       resource: 'the election',
       owner: nameOf(note),
       token,
-      callNs: askedNs,
+      callNs: requestedNs,
       returnNs: note.ns,
       releasedNs,
       sureUntilNs: Math.min(sures.get(token) ?? 0, releasedNs ?? Infinity),
@@ -114,10 +117,10 @@ function electionFacts(observed: Observed): { readonly overlaps: number; readonl
   return { overlaps: checkExclusion(holdsOf(observed), []).overlaps, refused: refused.of(observed).length };
 }
 
-function judgeElection(observed: Observed): PropertyReport[] {
+function checkElectionRecipe(observed: Observed): PropertyReport[] {
   const holds = holdsOf(observed);
   const sightings = seen.of(observed);
-  const said = saying.of(observed).map(({ data }) => ({ election: 'the election', ...data }));
+  const proclamations = proclaiming.of(observed).map(({ data }) => ({ election: 'the election', ...data }));
   const tokens = checkExclusion(holds, []).violations;
   const sole = checkSoleOwner(
     holds.map((hold) => ({ ...hold, fromNs: hold.returnNs ?? 0, untilNs: hold.sureUntilNs })),
@@ -128,7 +131,7 @@ function judgeElection(observed: Observed): PropertyReport[] {
       {
         id: 'election/single-leader',
         guarantee:
-          'leaders’ tokens are unique and grow, and while a leader’s session is certainly alive nobody else is elected (etcd: concurrency.Election)',
+          'leader tokens are unique and increasing, and no other client is elected while a leader’s session is known to be alive (etcd: concurrency.Election)',
       },
       msg('check/leaderships', '{count} leaderships', { count: holds.length }),
       [...tokens, ...sole],
@@ -138,10 +141,10 @@ function judgeElection(observed: Observed): PropertyReport[] {
       {
         id: 'election/observer-order',
         guarantee:
-          'who watches an election sees leaders by growing token and each one’s proclamations in order',
+          'an observer sees leaders in token order, and each leader’s proclamations in order',
       },
-      msg('check/sightings', '{count} sightings', { count: sightings.length }),
-      checkObservers(said, views),
+      msg('check/sightings', '{count} observations', { count: sightings.length }),
+      checkObservers(proclamations, views),
       (position) => sightings[position]?.ns ?? 0,
     ),
   ];
@@ -149,21 +152,21 @@ function judgeElection(observed: Observed): PropertyReport[] {
 
 export const recipeElection: EtcdScenario = withoutGaps({
   name: 'recipe-election',
-  description: `Clients campaign, lead, proclaim and resign, and one watches who leads, ${troubleWords}; some leaders sleep through their lease and proclaim all the same.`,
+  description: `Clients campaign, proclaim and resign, and one observes the election, ${faultsDescription}. Some leaders pause past their lease and still try to proclaim.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: electionWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'two believed to lead at the same time',
+      goal: 'two clients considered themselves the leader at the same time',
       when: (observed) => electionFacts(observed).overlaps > 0,
     },
     {
-      goal: 'a leader of the past could not proclaim',
+      goal: 'a stale leader’s proclamation was rejected',
       when: (observed) => electionFacts(observed).refused > 0,
     },
   ],
-  check: judgeElection,
+  check: checkElectionRecipe,
 });

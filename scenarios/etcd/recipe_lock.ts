@@ -1,21 +1,21 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { recipeTroubles, troubleWords, withoutGaps } from '../workloads/recipes.ts';
-import { exclusionOf, judgeLock, lockWorkload } from '../workloads/recipes_lock.ts';
+import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
+import { exclusionOf, checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
 
 export const recipeLock: EtcdScenario = withoutGaps({
   name: 'recipe-lock',
-  description: `Clients take turns with a lock and write to what it protects, ${troubleWords}; some sleep through their lease and write all the same.`,
+  description: `Clients take turns holding a lock and write to the resource that it protects, ${faultsDescription}. Some pause past their lease and still try to write.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: lockWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'two believed to hold the lock at the same time',
+      goal: 'two clients considered themselves the lock holder at the same time',
       when: (observed) => exclusionOf(observed).overlaps > 0,
     },
-    { goal: 'the fence refused a stale holder', when: (observed) => exclusionOf(observed).refused > 0 },
+    { goal: 'fencing rejected a stale holder’s write', when: (observed) => exclusionOf(observed).refused > 0 },
   ],
-  check: judgeLock,
+  check: checkLockRecipe,
 });

@@ -7,7 +7,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg, verbatim } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
@@ -15,11 +15,13 @@ const source = bytes('source/');
 const copy = bytes('copy/');
 const positionKey = bytes('position');
 const keyNames = ['a', 'b', 'c', 'd', 'e', 'f'];
-/** The copy must be equal this long after the last fault; those who copy go on for longer. */
+/**
+ * The copy must equal the source `settleMs` after the last fault. The copiers keep running for `copyOnMs`.
+ */
 const settleMs = 8000;
 const copyOnMs = 10_000;
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 const mirrorParts = {
   mirror: (ends: MirrorEnds): Pick<Mirror, 'next' | 'snapshots'> => new Mirror(ends),
 };
@@ -31,9 +33,12 @@ const view = new Topic<{
 }>('mirror-view');
 const end = new Topic<{ readonly source: string; readonly copy: string }>('mirror-end');
 const resumed = new Topic<{ readonly why: 'crash' | 'lost' }>('mirror-resumed');
-const again = new Topic<null>('mirror-read-again');
+const reloaded = new Topic<null>('mirror-read-again');
 
-/** The first client writes and compacts, the second compares; the others copy, crash, and get into each other's way. */
+/**
+ * The first client writes and compacts, and the second compares the copy with the source. The others copy,
+ * crash and compete with each other.
+ */
 export function mirrorWorkload(parts: typeof mirrorParts = mirrorParts): Workload {
   return (client) => {
     if (client.number === 1) return writer(client);
@@ -75,19 +80,19 @@ function* copier(client: WorkloadClient, parts: typeof mirrorParts): Script {
       if (now > overNs + copyOnMs * nsPerMs) return;
       if (random.chance(1, 10)) yield* client.sleep(random.between(500, 3000));
       const copied = yield* mirror.next(1000);
-      if (mirror.snapshots > snapshots) again.note(client, null);
+      if (mirror.snapshots > snapshots) reloaded.note(client, null);
       snapshots = Math.max(snapshots, mirror.snapshots);
       if (copied.status !== 'lost') continue;
       why = 'lost';
       break;
     }
-    // Who was overtaken lets the other go on for a while.
+    // After losing to another copier, back off for a while.
     if (why === 'lost') yield* client.sleep(random.below(2000));
     resumed.note(client, { why });
   }
 }
 
-/** Copy and position at one revision of the destination; then the source as it was at that position. */
+/** Reads the copy and its position atomically, then reads the source at that position. */
 function* comparer(client: WorkloadClient): Script {
   const { etcd } = client;
   let overNs = Infinity;
@@ -95,7 +100,7 @@ function* comparer(client: WorkloadClient): Script {
     const now = yield* etcd.now();
     if (client.over && overNs === Infinity) overNs = now;
     yield* client.sleep(client.random.below(300));
-    const looked = yield* etcd.txn({
+    const result = yield* etcd.txn({
       compare: [],
       success: [
         { kind: 'range', range: { key: positionKey } },
@@ -104,21 +109,21 @@ function* comparer(client: WorkloadClient): Script {
       ],
       failure: [],
     });
-    if (looked.status !== 'ok') continue;
-    const [position, copied, present] = looked.response.responses.map((each) =>
+    if (result.status !== 'ok') continue;
+    const [position, copied, present] = result.response.responses.map((each) =>
       each.kind === 'range' ? each.range.kvs : [],
     );
-    const shown = contentOf(copied ?? [], copy.length);
+    const copyContent = contentOf(copied ?? [], copy.length);
     if (now > overNs + settleMs * nsPerMs) {
-      end.note(client, { source: contentOf(present ?? [], source.length), copy: shown });
+      end.note(client, { source: contentOf(present ?? [], source.length), copy: copyContent });
       return;
     }
     const at = position?.[0];
     if (at === undefined) continue;
     const revision = Number(text(at.value));
-    view.note(client, { follower: 'copy', revision, content: shown });
+    view.note(client, { follower: 'copy', revision, content: copyContent });
     const then = yield* etcd.range({ ...prefixRange(source), revision });
-    // It may have been compacted away.
+    // That revision may have been compacted.
     if (then.status !== 'ok') continue;
     view.note(client, { follower: 'source', revision, content: contentOf(then.response.kvs, source.length) });
   }
@@ -131,12 +136,12 @@ function contentOf(
   return pairs.map(({ key, value }) => `${text(key).slice(prefixLength)}=${text(value)}`).join(' ');
 }
 
-function mirrorFacts(observed: Observed): { readonly lost: number; readonly readAgain: number } {
+function mirrorFacts(observed: Observed): { readonly lost: number; readonly reloads: number } {
   const lost = resumed.of(observed).filter(({ data }) => data.why === 'lost').length;
-  return { lost, readAgain: again.of(observed).length };
+  return { lost, reloads: reloaded.of(observed).length };
 }
 
-function judgeMirror(observed: Observed): PropertyReport[] {
+function checkMirrorRecipe(observed: Observed): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const compared = views.filter(({ follower }) => follower === 'source').length;
@@ -146,9 +151,9 @@ function judgeMirror(observed: Observed): PropertyReport[] {
       {
         id: 'mirror/consistent-copy',
         guarantee:
-          'copy and position change together, never go back, and are what the source was then (etcd: make-mirror)',
+          'the copy and its position change together, never go back, and match the source at that position (etcd: make-mirror)',
       },
-      msg('mirror/checked', '{views} looks, {compared} compared', {
+      msg('mirror/checked', '{views} reads, {compared} compared', {
         views: views.length - compared,
         compared,
       }),
@@ -157,9 +162,9 @@ function judgeMirror(observed: Observed): PropertyReport[] {
     ),
     {
       id: 'mirror/convergence',
-      guarantee: 'when nothing is written any more the copy becomes equal to the source',
+      guarantee: 'once writes stop, the copy converges to the source',
       detail:
-        ends.length === 0 ? msg('mirror/not-checked', 'not looked at') : verbatim(ends[0]?.data.copy ?? ''),
+        ends.length === 0 ? msg('mirror/not-checked', 'not checked') : verbatim(ends[0]?.data.copy ?? ''),
       violations: ends
         .filter(({ data }) => data.source !== data.copy)
         .map(({ ns, data }) => ({
@@ -175,23 +180,23 @@ function judgeMirror(observed: Observed): PropertyReport[] {
 
 export const recipeMirror: EtcdScenario = {
   name: 'recipe-mirror',
-  description: `Two clients copy the same keys, crash and overtake each other, while a third writes and compacts, ${troubleWords}; the copy is always what the source was.`,
+  description: `Two clients mirror the same keys, crash and overtake each other, and a third writes and compacts, ${faultsDescription}. The copy must always match a past state of the source.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: mirrorWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'one that copied was overtaken, and gave up',
+      goal: 'a copier was overtaken and stopped',
       when: (observed) => mirrorFacts(observed).lost > 0,
     },
     {
-      goal: 'the place in the history was compacted, and all was read again',
-      when: (observed) => mirrorFacts(observed).readAgain > 0,
+      goal: 'a copier’s revision was compacted, and it reloaded everything',
+      when: (observed) => mirrorFacts(observed).reloads > 0,
     },
-    { goal: 'all came to the end', when: (observed) => observed.woundDown },
+    { goal: 'all clients ran to completion', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  check: judgeMirror,
+  check: checkMirrorRecipe,
 };

@@ -8,26 +8,26 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
-/** Neighbours: where the keys of one end, those of the other begin. */
+/** Adjacent prefixes: one tenant's key range ends where the other's begins. */
 const tenants = ['a', 'b'] as const;
 const keyNames = ['0', 'k', 'k1', 'l', '\u00ff'];
 const everything = { key: endOfKeys, range_end: endOfKeys } as const;
 
-/** What makes the tenant's client: a test replaces it to see it fail. */
+/** Creates a tenant's client. Tests replace it with a broken version. */
 type MakeNamespace = (client: EtcdClient, prefix: ByteString) => EtcdClient;
 
 const foreign = new Topic<{ readonly tenant: string; readonly what: string }>('tenant-foreign');
-const looked = new Topic<{ readonly answers: number; readonly pairs: number; readonly removed: number }>(
+const totals = new Topic<{ readonly operations: number; readonly pairs: number; readonly removed: number }>(
   'tenant-looked',
 );
 
 /**
- * Clients of two tenants use the same names for their keys, and ranges that for them are all keys. Each value names its tenant, so that
- * one that comes to the wrong place is known.
+ * Clients of two tenants use the same key names, and ranges that cover their whole namespace. Each value
+ * starts with its tenant's name, so a leak is detectable.
  */
 export function namespaceWorkload(make: MakeNamespace = withNamespace): Workload {
   return (client) => new Tenant(client, make).run();
@@ -37,7 +37,7 @@ class Tenant {
   private readonly client: WorkloadClient;
   private readonly tenant: string;
   private readonly etcd: EtcdClient;
-  private readonly counts = { answers: 0, pairs: 0, removed: 0 };
+  private readonly counts = { operations: 0, pairs: 0, removed: 0 };
 
   constructor(client: WorkloadClient, make: MakeNamespace) {
     this.client = client;
@@ -51,10 +51,10 @@ class Tenant {
     const watch = yield* etcd.watch({ ...everything, prev_kv: true });
     while (!client.over) {
       yield* client.sleep(random.below(200));
-      const answer = yield* watch.next(random.below(50));
-      if (answer?.kind === 'events') this.sawEvents(answer.events);
+      const response = yield* watch.next(random.below(50));
+      if (response?.kind === 'events') this.checkEvents(response.events);
       yield* this.act(bytes(random.pick(keyNames)), bytes(random.pick(keyNames)));
-      if (++counts.answers % 20 === 0) this.report();
+      if (++counts.operations % 20 === 0) this.report();
     }
     this.report();
   }
@@ -66,11 +66,11 @@ class Tenant {
     if (draw < 3) {
       const put = yield* etcd.put(key, value, { prev_kv: true });
       if (put.status === 'ok')
-        this.saw(put.response.prev_kv === undefined ? [] : [put.response.prev_kv], 'put');
+        this.checkPairs(put.response.prev_kv === undefined ? [] : [put.response.prev_kv], 'put');
     } else if (draw < 6) {
       const range = draw === 3 ? everything : draw === 4 ? { key, range_end: endOfKeys } : { key };
       const got = yield* etcd.range(range);
-      if (got.status === 'ok') this.saw(got.response.kvs, 'range');
+      if (got.status === 'ok') this.checkPairs(got.response.kvs, 'range');
     } else if (draw < 8) {
       yield* this.txn(key, other, value);
     } else {
@@ -78,13 +78,13 @@ class Tenant {
       const gone = yield* etcd.delete(key, { ...end, prev_kv: true });
       if (gone.status !== 'ok') return;
       this.counts.removed += gone.response.deleted;
-      this.saw(gone.response.prev_kvs, 'delete');
+      this.checkPairs(gone.response.prev_kvs, 'delete');
     }
   }
 
   private *txn(key: ByteString, other: ByteString, value: ByteString): Script {
     const done = yield* this.etcd.txn({
-      // Holds if nobody has ever put anything here in the name of the other tenant.
+      // Always true. It exercises a compare over the whole namespace.
       compare: [{ target: 'VERSION', result: 'LESS', ...everything, version: 1_000_000 }],
       success: [
         { kind: 'put', put: { key, value, prev_kv: true } },
@@ -93,42 +93,42 @@ class Tenant {
       failure: [],
     });
     if (done.status !== 'ok') return;
-    for (const answer of done.response.responses) {
-      if (answer.kind === 'range') this.saw(answer.range.kvs, 'txn');
-      if (answer.kind === 'put' && answer.put.prev_kv !== undefined) this.saw([answer.put.prev_kv], 'txn');
+    for (const response of done.response.responses) {
+      if (response.kind === 'range') this.checkPairs(response.range.kvs, 'txn');
+      if (response.kind === 'put' && response.put.prev_kv !== undefined) this.checkPairs([response.put.prev_kv], 'txn');
     }
   }
 
-  private sawEvents(events: readonly Event[]): void {
+  private checkEvents(events: readonly Event[]): void {
     for (const { type, kv, prev_kv } of events) {
-      this.saw(type === 'PUT' ? [kv] : [], 'watch');
-      this.saw(prev_kv === undefined ? [] : [prev_kv], 'watch');
-      this.isOwnKey(kv.key, 'watch');
+      this.checkPairs(type === 'PUT' ? [kv] : [], 'watch');
+      this.checkPairs(prev_kv === undefined ? [] : [prev_kv], 'watch');
+      this.checkKey(kv.key, 'watch');
     }
   }
 
-  private saw(pairs: readonly KeyValue[], how: string): void {
+  private checkPairs(pairs: readonly KeyValue[], how: string): void {
     for (const { key, value } of pairs) {
       this.counts.pairs++;
-      this.isOwnKey(key, how);
+      this.checkKey(key, how);
       if (!text(value).startsWith(this.tenant)) {
         foreign.note(this.client, { tenant: this.tenant, what: `${how}: ${text(key)} = ${text(value)}` });
       }
     }
   }
 
-  private isOwnKey(key: ByteString, how: string): void {
+  private checkKey(key: ByteString, how: string): void {
     if (keyNames.includes(text(key))) return;
     foreign.note(this.client, { tenant: this.tenant, what: `${how}: a key ${text(key)}` });
   }
 
   private report(): void {
-    looked.note(this.client, { ...this.counts });
+    totals.note(this.client, { ...this.counts });
   }
 }
 
 function namespaceFacts(observed: Observed): { readonly pairs: number; readonly removed: number } {
-  const last = new Map(looked.of(observed).map(({ client, data }) => [client, data]));
+  const last = new Map(totals.of(observed).map(({ client, data }) => [client, data]));
   const all = [...last.values()];
   return {
     pairs: all.reduce((sum, { pairs }) => sum + pairs, 0),
@@ -136,16 +136,16 @@ function namespaceFacts(observed: Observed): { readonly pairs: number; readonly 
   };
 }
 
-function judgeNamespace(observed: Observed): PropertyReport[] {
+function checkNamespaceRecipe(observed: Observed): PropertyReport[] {
   const { pairs, removed } = namespaceFacts(observed);
   return [
     {
       id: 'namespace/isolation',
       guarantee:
-        'nothing that goes through a namespace shows a key outside of its prefix, or one with the prefix (etcd: namespace)',
-      detail: msg('namespace/checked', '{pairs} pairs shown, {removed} removed', { pairs, removed }),
+        'a namespaced client never sees a key outside its prefix, or the prefix itself (etcd: namespace)',
+      detail: msg('namespace/checked', '{pairs} pairs read, {removed} removed', { pairs, removed }),
       violations: foreign.of(observed).map((note) => ({
-        ...msg('namespace/foreign-key', '{client} of tenant {tenant} saw what is not its own, by {access}', {
+        ...msg('namespace/foreign-key', '{client} of tenant {tenant} saw data from outside its namespace: {access}', {
           client: nameOf(note),
           tenant: note.data.tenant,
           access: note.data.what,
@@ -158,21 +158,21 @@ function judgeNamespace(observed: Observed): PropertyReport[] {
 
 export const recipeNamespace: EtcdScenario = {
   name: 'recipe-namespace',
-  description: `Two tenants with neighbouring prefixes read, write and delete what for them are all keys, ${troubleWords}; neither ever meets the other.`,
+  description: `Two tenants with adjacent prefixes read, write and delete across their whole namespace, ${faultsDescription}. Neither may see the other’s keys.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 15_000,
   workload: namespaceWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'a tenant removed ranges without end',
+      goal: 'a tenant deleted open-ended ranges',
       when: (observed) => namespaceFacts(observed).removed > 20,
     },
     {
-      goal: 'five hundred pairs were looked at',
+      goal: 'five hundred pairs were read',
       when: (observed) => namespaceFacts(observed).pairs > 500,
     },
   ],
-  check: judgeNamespace,
+  check: checkNamespaceRecipe,
 };

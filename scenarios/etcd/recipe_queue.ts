@@ -1,22 +1,22 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { recipeTroubles, troubleWords, withoutGaps } from '../workloads/recipes.ts';
-import { fifoQueue, judgeQueue, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
+import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
+import { fifoQueue, checkQueueRecipe, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
 
 export const recipeQueue: EtcdScenario = withoutGaps({
   name: 'recipe-queue',
-  description: `Two clients fill a queue and two empty it, ${troubleWords}; consumers crash with an item in their hands and come back.`,
+  description: `Two clients fill a queue and two drain it, ${faultsDescription}. Consumers sometimes crash before they acknowledge an item.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 25_000,
   workload: queueWorkload(fifoQueue),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'a consumer came back and was given what it had taken',
-      when: (observed) => queueFacts(observed).toldAgain > 0,
+      goal: 'an item was redelivered to a consumer after a crash',
+      when: (observed) => queueFacts(observed).redeliveries > 0,
     },
-    { goal: 'the queue was emptied in the end', when: (observed) => observed.woundDown },
+    { goal: 'the queue was drained at the end', when: (observed) => observed.woundDown },
   ],
   windDownMs: 60_000,
-  check: judgeQueue,
+  check: checkQueueRecipe,
 });

@@ -8,7 +8,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
@@ -19,16 +19,19 @@ const settleMs = 6000;
 
 type AnyMetadata = Pick<SelfMetadata, 'next' | 'self' | 'revision' | 'snapshots'>;
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 const metadataParts = {
   serve: (etcd: EtcdClient): AnyMetadata => new SelfMetadata(etcd, prefix),
 };
 
-const answered = new Topic<{ readonly revision: number; readonly content: string }>('metadata-view');
+const served = new Topic<{ readonly revision: number; readonly content: string }>('metadata-view');
 const wrong = new Topic<{ readonly address: string; readonly owner: string }>('metadata-wrong');
-const again = new Topic<null>('metadata-read-again');
+const reloaded = new Topic<null>('metadata-read-again');
 
-/** The first client moves machines between nodes, mapping and data in one txn; the others tell each machine about itself. */
+/**
+ * The first client moves machines between nodes, updating the mapping and the data in one txn. The others
+ * serve each machine its own metadata.
+ */
 export function metadataWorkload(parts: typeof metadataParts = metadataParts): Workload {
   return (client) => (client.number === 1 ? administrator(client) : server(client, parts));
 }
@@ -37,14 +40,17 @@ function* administrator(client: WorkloadClient): Script {
   const { etcd, random } = client;
   while (!client.over) {
     yield* client.sleep(random.below(300));
-    const published = yield* publish(etcd, prefix, drawn(client));
+    const published = yield* publish(etcd, prefix, drawAssignment(client));
     if (published.status !== 'ok' || published.value === null) continue;
     if (random.chance(1, 4)) yield* etcd.compact(published.value);
   }
 }
 
-/** Every machine on a node of its own: the node's data names it, and its mapping the node. A node in no use has no owner. */
-function drawn({ random }: WorkloadClient): Map<ByteString, ByteString | null> {
+/**
+ * Assigns each machine to a different random node. The node's data names the machine, and the machine's
+ * mapping names the node. An unused node has no owner.
+ */
+function drawAssignment({ random }: WorkloadClient): Map<ByteString, ByteString | null> {
   const places = random.shuffle(nodes);
   const values = new Map<ByteString, ByteString | null>();
   for (const [position, node] of places.entries()) {
@@ -66,27 +72,27 @@ function* server(client: WorkloadClient, parts: typeof metadataParts): Script {
     if (client.over && overNs === Infinity) overNs = now;
     if (now > overNs + settleMs * nsPerMs) return;
     if ((yield* metadata.next(500)) === null) continue;
-    if (metadata.snapshots > snapshots) again.note(client, null);
+    if (metadata.snapshots > snapshots) reloaded.note(client, null);
     snapshots = Math.max(snapshots, metadata.snapshots);
-    const told = addresses.map((address) => tell(client, metadata, address));
-    answered.note(client, { revision: metadata.revision, content: told.join('; ') });
+    const responses = addresses.map((address) => serveMetadata(client, metadata, address));
+    served.note(client, { revision: metadata.revision, content: responses.join('; ') });
   }
 }
 
-function tell(client: WorkloadClient, metadata: AnyMetadata, address: string): string {
+function serveMetadata(client: WorkloadClient, metadata: AnyMetadata, address: string): string {
   const self = [...metadata.self(bytes(address))].map(([name, value]) => [text(name), text(value)] as const);
   const owner = self.find(([name]) => name === 'node/owner')?.[1];
-  // Before anything was published nobody has an owner.
-  if (self.length > 0 && owner !== address) wrong.note(client, { address, owner: owner ?? 'nobody' });
+  // The metadata is empty until the first update is published.
+  if (self.length > 0 && owner !== address) wrong.note(client, { address, owner: owner ?? 'no owner' });
   return self.map(([name, value]) => `${name}=${value}`).join(', ');
 }
 
-function metadataFacts(observed: Observed): { readonly readAgain: number } {
-  return { readAgain: again.of(observed).length };
+function metadataFacts(observed: Observed): { readonly reloads: number } {
+  return { reloads: reloaded.of(observed).length };
 }
 
-function judgeMetadata(observed: Observed): PropertyReport[] {
-  const notes = answered.of(observed);
+function checkMetadataRecipe(observed: Observed): PropertyReport[] {
+  const notes = served.of(observed);
   const views = notes.map((note) => ({ follower: nameOf(note), ...note.data }));
   const final = views.reduce((a, b) => (b.revision > a.revision ? b : a), { revision: 0, content: '' });
   const followers = [...new Set(views.map(({ follower }) => follower))];
@@ -95,21 +101,21 @@ function judgeMetadata(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'metadata/agreement',
-        guarantee: 'servers never go back, tell the same at the same revision, and end alike',
+        guarantee: 'servers never go back in time, agree at each revision, and converge',
       },
-      msg('metadata/checked', '{views} views, {reloads} times all was read again', {
+      msg('metadata/checked', '{views} views, {reloads} full reloads', {
         views: views.length,
-        reloads: metadataFacts(observed).readAgain,
+        reloads: metadataFacts(observed).reloads,
       }),
       found,
       (position) => notes[position]?.ns ?? 0,
     ),
     {
       id: 'metadata/correct-owner',
-      guarantee: 'an answer is put together from mapping and data of one revision (etcd API: watch, atomic)',
-      detail: msg('check/answers', '{count} answers', { count: views.length * addresses.length }),
+      guarantee: 'a response combines the mapping and the data from a single revision (etcd API: watch, atomic)',
+      detail: msg('check/responses', '{count} responses', { count: views.length * addresses.length }),
       violations: wrong.of(observed).map((note) => ({
-        ...msg('metadata/wrong-owner', '{client} told {address} what belongs to {owner}', {
+        ...msg('metadata/wrong-owner', '{client} served {address} the metadata of {owner}', {
           client: nameOf(note),
           address: note.data.address,
           owner: note.data.owner,
@@ -122,19 +128,19 @@ function judgeMetadata(observed: Observed): PropertyReport[] {
 
 export const recipeSelfMetadata: EtcdScenario = {
   name: 'recipe-self-metadata',
-  description: `Machines move between nodes and are told about themselves by the address they ask from, ${troubleWords}; none is told about another.`,
+  description: `Machines move between nodes and look up their own metadata by source address, ${faultsDescription}. None may receive another machine’s metadata.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: metadataWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'a server’s place in the history was compacted, and it read all again',
-      when: (observed) => metadataFacts(observed).readAgain > 0,
+      goal: 'a server’s revision was compacted, and it reloaded everything',
+      when: (observed) => metadataFacts(observed).reloads > 0,
     },
-    { goal: 'all servers came to the end', when: (observed) => observed.woundDown },
+    { goal: 'all servers ran to completion', when: (observed) => observed.woundDown },
   ],
   windDownMs: 30_000,
-  check: judgeMetadata,
+  check: checkMetadataRecipe,
 };

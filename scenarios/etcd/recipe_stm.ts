@@ -7,7 +7,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
@@ -25,7 +25,10 @@ const committed = new Topic<{
 }>('bank-committed');
 const balance = new Topic<{ readonly revision: number; readonly amounts: readonly number[] }>('bank-balance');
 
-/** Each client moves money between accounts, and looks at all of them now and then. A test passes an isolation that is too weak. */
+/**
+ * Each client transfers money between accounts and occasionally reads all of them. Tests pass an isolation
+ * level that is too weak.
+ */
 export function bankWorkload(isolations: readonly Isolation[] = serializable): Workload {
   return (client) => bankClient(client, isolations);
 }
@@ -37,9 +40,9 @@ function* bankClient(client: WorkloadClient, isolations: readonly Isolation[]): 
     yield* client.sleep(random.below(150));
     const isolation = random.pick(isolations);
     if (random.chance(1, 5)) {
-      const looked = yield* transact(etcd, isolation, readAll, timeoutMs);
-      if (looked.status !== 'ok') continue;
-      const { value: amounts, revision } = looked.value;
+      const audit = yield* transact(etcd, isolation, readAll, timeoutMs);
+      if (audit.status !== 'ok') continue;
+      const { value: amounts, revision } = audit.value;
       if (amounts.length === accounts.length) balance.note(client, { revision, amounts });
     } else {
       const [from, to] = random.shuffle(accounts) as [ByteString, ByteString];
@@ -58,7 +61,7 @@ function noteCommit(
   committed.note(client, { revision, reads: plain, writes: writes.map(text), conflicts });
 }
 
-/** Whoever is first puts the money in, all at once. */
+/** The first client to commit funds all accounts in one transaction. */
 function* openAccounts(client: WorkloadClient): Script {
   for (;;) {
     const opened = yield* transact(client.etcd, 'serializable-snapshot', putMoney, timeoutMs);
@@ -73,7 +76,7 @@ function* putMoney(txn: Transaction): Task<null> {
   return null;
 }
 
-/** Empty before the accounts are open. */
+/** Returns an empty list if the accounts do not exist yet. */
 function* readAll(txn: Transaction): Task<number[]> {
   const amounts: number[] = [];
   for (const account of accounts) {
@@ -97,14 +100,14 @@ function bankFacts(observed: Observed): { readonly conflicts: number; readonly b
   return { conflicts, balances: balance.of(observed).length };
 }
 
-function judgeBank(observed: Observed): PropertyReport[] {
+function checkStmRecipe(observed: Observed): PropertyReport[] {
   const transactions = committed.of(observed);
   const balances = balance.of(observed);
   return [
     checkOf(
       {
         id: 'stm/serializability',
-        guarantee: 'nobody changes what a transaction has read before it commits (etcd: concurrency.STM)',
+        guarantee: 'the keys that a transaction read do not change before it commits (etcd: concurrency.STM)',
       },
       msg('stm/checked', '{transactions} transactions, {conflicts} conflicts', {
         transactions: transactions.length,
@@ -116,7 +119,7 @@ function judgeBank(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'stm/balance-conservation',
-        guarantee: 'transfers keep the sum of all accounts, and none is overdrawn',
+        guarantee: 'transfers preserve the total balance, and no account is overdrawn',
       },
       msg('check/balances', '{count} balances', { count: balances.length }),
       checkBalances(
@@ -130,21 +133,21 @@ function judgeBank(observed: Observed): PropertyReport[] {
 
 export const recipeStm: EtcdScenario = {
   name: 'recipe-stm',
-  description: `Clients move money between five accounts in transactions of memory, ${troubleWords}; the sum stays what it was.`,
+  description: `Clients transfer money between five accounts with software transactional memory (STM), ${faultsDescription}. The total must not change.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 20_000,
   workload: bankWorkload(),
-  nemesis: recipeTroubles,
+  nemesis: recipeNemesis,
   sometimes: [
     {
-      goal: 'transactions conflicted and were done again',
+      goal: 'transactions conflicted and were retried',
       when: (observed) => bankFacts(observed).conflicts > 0,
     },
     {
-      goal: 'a client did not learn whether its transaction was done',
+      goal: 'a transaction had an unknown outcome',
       when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],
-  check: judgeBank,
+  check: checkStmRecipe,
 };

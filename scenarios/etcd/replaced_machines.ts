@@ -1,13 +1,13 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const replaced = 'a machine took the place of one that was lost';
-const refused = 'a machine was added too late: the cluster was not healthy any more';
+const replaced = 'a new machine replaced a failed one';
+const refused = 'adding a replacement was rejected because the cluster was unhealthy';
 
 export const replacedMachines: EtcdScenario = {
   name: 'replaced-machines',
   description:
-    'One member after another is lost for good; a new machine with an empty disk is added at its address, and only then the lost one is removed.',
+    'Members fail permanently, one at a time. A new machine with an empty disk is added at the same address before the failed member is removed.',
   machines: {
     etcd: etcd({
       members: 3,
@@ -21,24 +21,24 @@ export const replacedMachines: EtcdScenario = {
   clients: 4,
   durationMs: 40_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    for (const lost of story.random.shuffle([...story.members])) {
-      // Members are added only when all have been connected for 5 s.
-      yield* story.sleepBetween(6000, 8000);
-      story.crash(lost);
-      yield* story.sleepBetween(0, 3500);
-      yield* story.untilLeader(5000, lost);
-      const others = story.others(lost);
-      const answer = yield* story.addMember(3 + lost, 'addMember');
-      if (answer !== 'ok') {
-        story.reached(refused);
-        story.restart(lost);
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    for (const lost of nemesis.random.shuffle([...nemesis.members])) {
+      // etcd adds a member only after all members have been connected for 5 s.
+      yield* nemesis.sleepBetween(6000, 8000);
+      nemesis.crash(lost);
+      yield* nemesis.sleepBetween(0, 3500);
+      yield* nemesis.untilLeader(5000, lost);
+      const others = nemesis.others(lost);
+      const result = yield* nemesis.addMember(3 + lost, 'addMember');
+      if (result !== 'ok') {
+        nemesis.reached(refused);
+        nemesis.restart(lost);
         continue;
       }
-      yield* story.sleepBetween(0, 1000);
-      if ((yield* story.admin('removeMember', lost, story.random.pick(others))) === 'ok')
-        story.reached(replaced);
+      yield* nemesis.sleepBetween(0, 1000);
+      if ((yield* nemesis.admin('removeMember', lost, nemesis.random.pick(others))) === 'ok')
+        nemesis.reached(replaced);
     }
   },
   sometimes: [{ goal: replaced }, { goal: refused }],

@@ -1,27 +1,27 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const everyMember = 'every member was restarted and the cluster still took writes';
+const everyMember = 'every member was restarted and the cluster still accepted writes';
 
 export const rollingRestart: EtcdScenario = {
   name: 'rolling-restart',
   description:
-    'Every member in turn is killed and started again while the clients go on, as in a careless upgrade.',
+    'Each member in turn is crashed and restarted under load, as in a careless upgrade.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      for (const member of story.random.shuffle(story.members)) {
-        yield* story.sleepBetween(200, 1200);
-        yield* story.bounce(member, story.random.between(50, 1500));
+      for (const member of nemesis.random.shuffle(nemesis.members)) {
+        yield* nemesis.sleepBetween(200, 1200);
+        yield* nemesis.bounce(member, nemesis.random.between(50, 1500));
       }
-      const leader = yield* story.untilLeader();
-      const before = story.commitIndex(leader);
-      yield* story.sleep(1500);
-      if (leader !== 0 && story.commitIndex(story.leader()) > before) story.reached(everyMember);
+      const leader = yield* nemesis.untilLeader();
+      const before = nemesis.commitIndex(leader);
+      yield* nemesis.sleep(1500);
+      if (leader !== 0 && nemesis.commitIndex(nemesis.leader()) > before) nemesis.reached(everyMember);
     }
   },
   sometimes: [

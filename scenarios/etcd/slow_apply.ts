@@ -4,7 +4,7 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 
-/** Clients that are granted leases, and renew each at once. */
+/** Grants leases and renews each one immediately. */
 function quickRenewals(): Workload {
   return function* renew({ etcd, random }) {
     for (;;) {
@@ -20,7 +20,7 @@ const slowed = 'a leader with a slow disk stayed the leader';
 export const slowApply: EtcdScenario = {
   name: 'slow-apply',
   description:
-    'Members apply one entry at a time, so that a leader with a slow disk lags behind what it commits; clients write at all members, and renew leases that they were granted just now.',
+    'Members apply one entry at a time, so a leader with a slow disk lags behind its commit index. Clients write to all members and renew newly granted leases.',
   machines: { etcd: etcd({ members: 3, messageBytesMax: 1 }) },
   clients: 6,
   durationMs: 15_000,
@@ -28,14 +28,14 @@ export const slowApply: EtcdScenario = {
     [{ clients: 3, workload: quickRenewals() }],
     etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 20 }),
   ),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      const leader = yield* story.untilLeader();
-      yield* story.sleepBetween(100, 1000);
-      story.slowDisk(leader, { syncMinMs: 100, syncMeanMs: story.random.between(10, 200) });
-      yield* story.sleepBetween(500, 3000);
-      if (story.leader() === leader) story.reached(slowed);
-      story.slowDisk(leader, usualDisk);
+      const leader = yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(100, 1000);
+      nemesis.slowDisk(leader, { syncMinMs: 100, syncMeanMs: nemesis.random.between(10, 200) });
+      yield* nemesis.sleepBetween(500, 3000);
+      if (nemesis.leader() === leader) nemesis.reached(slowed);
+      nemesis.slowDisk(leader, usualDisk);
     }
   },
   sometimes: [{ goal: slowed }],

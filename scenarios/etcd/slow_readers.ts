@@ -5,42 +5,42 @@ import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 
 const readers = 3;
-const notRead = 'a client read nothing of its stream for a while';
-const nonsense = 'a client asked for a watch from a negative revision';
-/** Until then the whole history can be watched. */
+const notRead = 'a client stopped reading its stream for a while';
+const negativeRevision = 'a client requested a watch from a negative revision';
+/** Compaction starts at this time. Until then the whole history can be watched. */
 const compactedFromMs = 6000;
 
-function* slowDown(story: EtcdNemesis): Script {
-  const reader = story.random.between(1, readers);
-  const stops = story.random.chance(1, 2);
-  story.slowClient(reader, stops || { takeEveryMs: story.random.between(5, 60) });
-  yield* story.sleepBetween(500, 2500);
-  if (stops) story.reached(notRead);
-  const ends = story.some(story.random.below(2));
-  for (const member of ends) story.crash(member, 'keep', true);
-  story.slowClient(reader, false);
-  for (const member of ends) story.restart(member);
+function* slowDown(nemesis: EtcdNemesis): Script {
+  const reader = nemesis.random.between(1, readers);
+  const stops = nemesis.random.chance(1, 2);
+  nemesis.slowClient(reader, stops || { takeEveryMs: nemesis.random.between(5, 60) });
+  yield* nemesis.sleepBetween(500, 2500);
+  if (stops) nemesis.reached(notRead);
+  const ends = nemesis.some(nemesis.random.below(2));
+  for (const member of ends) nemesis.crash(member, 'keep', true);
+  nemesis.slowClient(reader, false);
+  for (const member of ends) nemesis.restart(member);
 }
 
-/** Its clients stay with it, while the others throw away the log that it lacks. */
-function* cutOffUntilSnapshot(story: EtcdNemesis): Script {
-  const leader = yield* story.untilLeader();
-  const away = story.random.pick(story.others(leader));
-  story.isolate(away);
-  yield* story.until(() => story.commitIndex(leader) > story.commitIndex(away) + 60, 2500);
-  story.heal();
-  yield* story.untilCaughtUp(away, 2000);
+/** Isolates a follower until the entries it lacks are compacted. Its clients stay connected. */
+function* isolateUntilSnapshot(nemesis: EtcdNemesis): Script {
+  const leader = yield* nemesis.untilLeader();
+  const away = nemesis.random.pick(nemesis.others(leader));
+  nemesis.isolate(away);
+  yield* nemesis.until(() => nemesis.commitIndex(leader) > nemesis.commitIndex(away) + 60, 2500);
+  nemesis.heal();
+  yield* nemesis.untilCaughtUp(away, 2000);
 }
 
 export const slowReaders: EtcdScenario = {
   name: 'slow-readers',
   description:
-    'Clients watch from the past and the future, read their streams slowly or not at all for a while, and stay with members that are cut off until only a snapshot brings them back; later the history is compacted, too.',
+    'Clients watch from past and future revisions, read their streams slowly or not at all, and stay connected to partitioned members that need a snapshot. Later the history is also compacted.',
   machines: {
     etcd: etcd({
       members: 3,
       membersMin: 2,
-      // Answers come in fragments, so that a stream which is not read stops in the midst of one.
+      // A small response limit fragments responses, so an unread stream can stall in the middle of one.
       snapshotCount: 30,
       catchUpEntries: 3,
       watchResponseBytesMax: 200,
@@ -56,7 +56,7 @@ export const slowReaders: EtcdScenario = {
           ...etcdTrafficRange,
           watchMeanMs: 4000,
           stays: true,
-          asksNonsense: true,
+          triesNegativeRevision: true,
           joining: 3,
         }),
       },
@@ -70,18 +70,18 @@ export const slowReaders: EtcdScenario = {
     ],
     etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 20 }),
   ),
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.sleepBetween(200, 800);
-      yield* story.random.pick([slowDown, cutOffUntilSnapshot])(story);
+      yield* nemesis.sleepBetween(200, 800);
+      yield* nemesis.random.pick([slowDown, isolateUntilSnapshot])(nemesis);
     }
   },
   sometimes: [
     { goal: notRead },
-    { goal: nonsense, when: ({ notes }) => notes.some(({ topic }) => topic === 'nonsense') },
+    { goal: negativeRevision, when: ({ notes }) => notes.some(({ topic }) => topic === 'negative-revision') },
     {
-      goal: 'a snapshot replaced a member under its watchers',
+      goal: 'a member with active watchers installed a snapshot',
       when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     },
   ],

@@ -1,34 +1,34 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const refused = 'members found each other’s disks in their machines and refused to start';
-const cameBack = 'they came back with their own disks and caught up';
+const refused = 'two members found each other’s disks and refused to start';
+const cameBack = 'both members restarted with their own disks and caught up';
 
 export const swappedDisks: EtcdScenario = {
   name: 'swapped-disks',
   description:
-    'Two members are taken down for maintenance, and their disks are put back into the wrong machines. Each reads whose log it has and refuses to start, until somebody swaps them back.',
+    'Two members are shut down and their disks are swapped. Each detects that the log belongs to another member and refuses to start until the disks are swapped back.',
   machines: { etcd: etcd({ members: 5, membersMin: 2 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     for (;;) {
-      yield* story.untilLeader();
-      yield* story.sleepBetween(200, 2500);
-      const [one = 1, two = 2] = story.some(2);
-      for (const member of [one, two]) story.crash(member);
-      yield* story.sleepBetween(50, 1000);
-      const swapped = story.swapDisks(one, two);
-      for (const member of [one, two]) story.restart(member);
-      yield* story.sleepBetween(200, 2000);
+      yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(200, 2500);
+      const [one = 1, two = 2] = nemesis.some(2);
+      for (const member of [one, two]) nemesis.crash(member);
+      yield* nemesis.sleepBetween(50, 1000);
+      const swapped = nemesis.swapDisks(one, two);
+      for (const member of [one, two]) nemesis.restart(member);
+      yield* nemesis.sleepBetween(200, 2000);
       if (swapped) {
-        if (!story.isUp(one) && !story.isUp(two)) story.reached(refused);
-        story.swapDisks(one, two);
-        for (const member of [one, two]) story.restart(member);
+        if (!nemesis.isUp(one) && !nemesis.isUp(two)) nemesis.reached(refused);
+        nemesis.swapDisks(one, two);
+        for (const member of [one, two]) nemesis.restart(member);
       }
-      const caughtUp = (yield* story.untilCaughtUp(one)) && (yield* story.untilCaughtUp(two));
-      if (swapped && caughtUp) story.reached(cameBack);
+      const caughtUp = (yield* nemesis.untilCaughtUp(one)) && (yield* nemesis.untilCaughtUp(two));
+      if (swapped && caughtUp) nemesis.reached(cameBack);
     }
   },
   sometimes: [{ goal: refused }, { goal: cameBack }],

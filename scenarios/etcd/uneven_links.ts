@@ -2,72 +2,72 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-const farLed = 'a member far away from all others led';
-const clogged = 'a clogged link let everything through at once';
+const farLed = 'a member with high latency to all others was the leader';
+const clogged = 'a clogged link delivered its backlog at once';
 
-/** Every directed link has a distance and a quality of its own. */
-function spread(story: EtcdNemesis): void {
-  for (const from of story.members) {
-    for (const to of story.others(from)) {
-      story.link([from], [to], {
-        delayMinMs: story.random.between(0, 20),
-        delayMeanMs: story.random.between(1, 20),
-        lossPer10k: story.random.below(300),
-        duplicatePer10k: story.random.below(300),
+/** Gives every directed link its own latency, loss rate and duplication rate. */
+function spread(nemesis: EtcdNemesis): void {
+  for (const from of nemesis.members) {
+    for (const to of nemesis.others(from)) {
+      nemesis.link([from], [to], {
+        delayMinMs: nemesis.random.between(0, 20),
+        delayMeanMs: nemesis.random.between(1, 20),
+        lossPer10k: nemesis.random.below(300),
+        duplicatePer10k: nemesis.random.below(300),
       });
     }
   }
 }
 
-/** One member gets narrow links in both directions, with a short queue before them. */
-function* narrow(story: EtcdNemesis): Script {
-  const [member = 1] = story.some(1);
-  const settings = { bytesPerSecond: story.random.between(1500, 8000), queueBytes: 600, delayMinMs: 10 };
-  story.link([member], story.others(member), settings);
-  story.link(story.others(member), [member], settings);
-  yield* story.sleepBetween(1000, 3000);
+/** Gives one member low-bandwidth links with short queues, in both directions. */
+function* narrow(nemesis: EtcdNemesis): Script {
+  const [member = 1] = nemesis.some(1);
+  const settings = { bytesPerSecond: nemesis.random.between(1500, 8000), queueBytes: 600, delayMinMs: 10 };
+  nemesis.link([member], nemesis.others(member), settings);
+  nemesis.link(nemesis.others(member), [member], settings);
+  yield* nemesis.sleepBetween(1000, 3000);
 }
 
-/** A member is so far away that its elections take long: should it lead, everything does. */
-function* far(story: EtcdNemesis): Script {
-  const [member = 1] = story.some(1);
-  story.link([member], story.others(member), { delayMinMs: 120, delayMeanMs: 20 });
-  story.link(story.others(member), [member], { delayMinMs: 120, delayMeanMs: 20 });
-  yield* story.sleepBetween(1000, 3000);
-  if (story.leader() === member) story.reached(farLed);
+/** Gives one member high-latency links. If it leads, every request is slow. */
+function* far(nemesis: EtcdNemesis): Script {
+  const [member = 1] = nemesis.some(1);
+  nemesis.link([member], nemesis.others(member), { delayMinMs: 120, delayMeanMs: 20 });
+  nemesis.link(nemesis.others(member), [member], { delayMinMs: 120, delayMeanMs: 20 });
+  yield* nemesis.sleepBetween(1000, 3000);
+  if (nemesis.leader() === member) nemesis.reached(farLed);
 }
 
-function* clog(story: EtcdNemesis): Script {
-  const from = story.some(story.random.between(1, 2));
-  story.clog(from, story.others(...from), story.random.between(100, 900));
-  yield* story.sleep(1000);
-  story.reached(clogged);
+function* clog(nemesis: EtcdNemesis): Script {
+  const from = nemesis.some(nemesis.random.between(1, 2));
+  nemesis.clog(from, nemesis.others(...from), nemesis.random.between(100, 900));
+  yield* nemesis.sleep(1000);
+  nemesis.reached(clogged);
 }
 
-const troubles = [narrow, narrow, far, clog] as const;
+const faults = [narrow, narrow, far, clog] as const;
 
 export const unevenLinks: EtcdScenario = {
   name: 'uneven-links',
   description:
-    'No two links are alike: each direction has its own delay and loss, some are narrow and drop what their queue has no room for, some clog.',
+    'Each direction of each link has its own delay and loss. Some links have low bandwidth and drop messages when their queue is full, and some clog.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
-  *nemesis(story) {
-    spread(story);
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    spread(nemesis);
+    yield* nemesis.untilLeader();
     for (;;) {
-      yield* story.random.pick(troubles)(story);
-      spread(story);
-      yield* story.sleepBetween(200, 1000);
+      yield* nemesis.random.pick(faults)(nemesis);
+      spread(nemesis);
+      yield* nemesis.sleepBetween(200, 1000);
     }
   },
   sometimes: [
     { goal: farLed },
     { goal: clogged },
     {
-      goal: 'a queue before a narrow link was full',
+      goal: 'the queue of a low-bandwidth link overflowed',
       when: ({ services }) => services.etcd.facts.queueFullDrops > 0,
     },
   ],

@@ -1,4 +1,7 @@
-/** The runs that lessons are about (viz/lessons): small, calm, and with links so slow that a message is seen on its way. */
+/**
+ * The scenarios behind the lessons in viz/lessons. They are small and lightly loaded, with links slow enough
+ * to see messages in flight.
+ */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -8,18 +11,17 @@ import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
 
-// --- what they share
+// --- shared settings
 
-/** What the small stories of the lessons share: a network slow enough that every message can be seen, and a calm load. */
 
-/** Every message takes 8 to 12 ms or so, and none overtakes another. */
+/** Messages take about 8 to 12 ms and are never reordered. */
 const visibleLinks: Partial<LinkParameters> = {
   delayMinNs: 8 * nsPerMs,
   delayMeanNs: 2 * nsPerMs,
   reorderPer10k: 0,
 };
 
-/** Each client writes a key of its own, one value after the other, with a pause between them. */
+/** Each client writes successive values to its own key, with a pause between writes. */
 function calmWriters(pauseMs: number): Workload {
   return function* (client): Script {
     for (let written = 1; ; written++) {
@@ -31,10 +33,13 @@ function calmWriters(pauseMs: number): Workload {
 
 // --- empty cluster
 
-/** What the page's live mode begins with: whatever happens in it is an intervention of somebody who looks on. */
+/**
+ * The starting point of the viewer's live mode. It has no workload and no nemesis: the user injects
+ * everything.
+ */
 export const emptyCluster: EtcdScenario = {
   name: 'empty-cluster',
-  description: 'A cluster to which nothing happens but what is done to it by hand.',
+  description: 'An idle cluster for injecting requests and faults by hand.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 10_000,
@@ -43,124 +48,124 @@ export const emptyCluster: EtcdScenario = {
   sometimes: [],
 };
 
-// --- from zero
+// --- introductory lessons
 
-/** Nothing happens in them but what their story does. Messages are slow, and a member stands for election without asking first. */
-function fromZero(
+/** Builds an introductory scenario in which only `script` acts. Messages are slow, and pre-vote is off. */
+function introScenario(
   name: string,
-  sentence: string,
+  description: string,
   [members, clients]: readonly [number, number],
-  tell: (story: EtcdNemesis, leader: number) => Script,
+  script: (nemesis: EtcdNemesis, leader: number) => Script,
 ): EtcdScenario {
   return {
     name,
-    description: sentence,
+    description,
     machines: { etcd: etcd({ members, preVote: false, knobs: { clientTimeoutMs: 1500 } }) },
     clients,
     durationMs: 12_000,
     links: { ...visibleLinks, delayMinNs: 35 * nsPerMs },
     *workload() {},
-    *nemesis(story) {
-      const leader = yield* story.untilLeader();
-      yield* story.sleep(1000);
-      yield* tell(story, leader);
+    *nemesis(nemesis) {
+      const leader = yield* nemesis.untilLeader();
+      yield* nemesis.sleep(1000);
+      yield* script(nemesis, leader);
     },
     sometimes: [],
   };
 }
 
-function* putX(story: EtcdNemesis, value: number, via: number, client = 1, waitMs = 600): Script {
-  story.call(client, { kind: 'put', key: 'x', value: String(value), via });
-  yield* story.sleep(waitMs);
+function* putX(nemesis: EtcdNemesis, value: number, via: number, client = 1, waitMs = 600): Script {
+  nemesis.call(client, { kind: 'put', key: 'x', value: String(value), via });
+  yield* nemesis.sleep(waitMs);
 }
 
-const lessonsFromZero = [
-  fromZero(
+const introLessons = [
+  introScenario(
     'lesson-agree',
-    'A member is cut off and misses a put; it is asked for its own copy, then for what all agree on.',
+    'A partitioned member misses a put, then receives a serializable read and a linearizable read.',
     [3, 2],
-    function* (story, leader) {
-      const [via = 1] = story.followers();
-      yield* putX(story, 1, leader, 1, 1000);
-      story.isolate(via);
-      yield* story.sleep(400);
-      yield* putX(story, 2, leader);
-      story.call(2, { kind: 'get', key: 'x', via, serializable: true });
-      yield* story.sleep(600);
-      story.call(2, { kind: 'get', key: 'x', via });
+    function* (nemesis, leader) {
+      const [via = 1] = nemesis.followers();
+      yield* putX(nemesis, 1, leader, 1, 1000);
+      nemesis.isolate(via);
+      yield* nemesis.sleep(400);
+      yield* putX(nemesis, 2, leader);
+      nemesis.call(2, { kind: 'get', key: 'x', via, serializable: true });
+      yield* nemesis.sleep(600);
+      nemesis.call(2, { kind: 'get', key: 'x', via });
     },
   ),
-  fromZero(
+  introScenario(
     'lesson-one-dies',
-    'A follower crashes, misses a put, and comes back.',
+    'A follower crashes, misses a put, and restarts.',
     [3, 1],
-    function* (story, leader) {
-      const [follower = 1] = story.followers();
-      yield* putX(story, 1, leader, 1, 1000);
-      story.crash(follower, 'keep');
-      yield* story.sleep(400);
-      yield* putX(story, 2, leader);
-      story.restart(follower);
+    function* (nemesis, leader) {
+      const [follower = 1] = nemesis.followers();
+      yield* putX(nemesis, 1, leader, 1, 1000);
+      nemesis.crash(follower, 'keep');
+      yield* nemesis.sleep(400);
+      yield* putX(nemesis, 2, leader);
+      nemesis.restart(follower);
     },
   ),
-  fromZero(
+  introScenario(
     'lesson-leader',
-    'A leader is elected, gets a put by way of a follower, and crashes.',
+    'A leader is elected, receives a put through a follower, and crashes.',
     [3, 1],
-    function* (story, leader) {
-      yield* putX(story, 1, story.followers()[0] ?? 1, 1, 1600);
-      story.crash(leader, 'keep');
+    function* (nemesis, leader) {
+      yield* putX(nemesis, 1, nemesis.followers()[0] ?? 1, 1, 1600);
+      nemesis.crash(leader, 'keep');
     },
   ),
-  fromZero(
+  introScenario(
     'lesson-term',
-    'A leader is paused, and goes on when there is another one.',
+    'A leader is paused, and resumes after another is elected.',
     [3, 1],
-    function* (story, leader) {
-      yield* putX(story, 1, leader, 1, 1000);
-      // Else the messages that waited for it would end its term in the moment in which it goes on.
-      story.isolate(leader);
-      story.pause(leader);
-      yield* story.untilLeader(5000, leader);
-      yield* story.sleep(600);
-      story.resume(leader);
-      yield* story.sleep(250);
-      story.heal();
+    function* (nemesis, leader) {
+      yield* putX(nemesis, 1, leader, 1, 1000);
+      // Isolate it too, or the queued messages would depose it the moment it resumes.
+      nemesis.isolate(leader);
+      nemesis.pause(leader);
+      yield* nemesis.untilLeader(5000, leader);
+      yield* nemesis.sleep(600);
+      nemesis.resume(leader);
+      yield* nemesis.sleep(250);
+      nemesis.heal();
     },
   ),
-  fromZero(
+  introScenario(
     'lesson-majority',
-    'Five members: two crash and come back; then the leader and one more are cut off from the other three.',
+    'Two of five members crash and restart. Then the leader and one follower are partitioned from the other three.',
     [5, 2],
-    function* (story, leader) {
-      const [near = 1, ...far] = story.followers();
-      for (const member of far.slice(1)) story.crash(member, 'keep');
-      yield* story.sleep(400);
-      yield* putX(story, 1, leader);
-      for (const member of far.slice(1)) story.restart(member);
-      yield* story.sleep(1200);
-      story.partition([leader, near], far);
-      yield* story.sleep(150);
-      yield* putX(story, 2, leader, 1, 1600);
-      yield* story.untilLeader(5000, leader);
-      yield* story.sleep(400);
-      yield* putX(story, 3, story.leader(), 2, 800);
-      story.heal();
+    function* (nemesis, leader) {
+      const [near = 1, ...far] = nemesis.followers();
+      for (const member of far.slice(1)) nemesis.crash(member, 'keep');
+      yield* nemesis.sleep(400);
+      yield* putX(nemesis, 1, leader);
+      for (const member of far.slice(1)) nemesis.restart(member);
+      yield* nemesis.sleep(1200);
+      nemesis.partition([leader, near], far);
+      yield* nemesis.sleep(150);
+      yield* putX(nemesis, 2, leader, 1, 1600);
+      yield* nemesis.untilLeader(5000, leader);
+      yield* nemesis.sleep(400);
+      yield* putX(nemesis, 3, nemesis.leader(), 2, 800);
+      nemesis.heal();
     },
   ),
-  // Behind the headline of the start page.
-  fromZero(
+  // The animation behind the headline of the viewer's start page.
+  introScenario(
     'lesson-leaders-die',
-    'Five members take a put, lose their leader and elect another, again and again.',
+    'Five members repeatedly commit a put, lose their leader and elect another.',
     [5, 1],
-    function* (story, first) {
+    function* (nemesis, first) {
       for (let value = 1, leader = first; leader !== 0; value++) {
-        yield* putX(story, value, leader, 1, 900);
-        story.crash(leader, 'keep');
-        const next = yield* story.untilLeader(10_000, leader);
-        yield* story.sleep(400);
-        story.restart(leader);
-        yield* story.sleep(700);
+        yield* putX(nemesis, value, leader, 1, 900);
+        nemesis.crash(leader, 'keep');
+        const next = yield* nemesis.untilLeader(10_000, leader);
+        yield* nemesis.sleep(400);
+        nemesis.restart(leader);
+        yield* nemesis.sleep(700);
         leader = next;
       }
     },
@@ -171,19 +176,19 @@ const lessonsFromZero = [
 
 const lessonElection: EtcdScenario = {
   name: 'lesson-election',
-  description: 'Three members start and elect a leader; it crashes, they elect another, and it comes back.',
+  description: 'Three members elect a leader. It crashes, the others elect a new one, and it restarts.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 1,
   durationMs: 8000,
   links: visibleLinks,
   workload: calmWriters(400),
-  *nemesis(story) {
-    const leader = yield* story.untilLeader();
-    yield* story.sleep(1500);
-    story.crash(leader, 'keep');
-    yield* story.untilLeader(5000, leader);
-    yield* story.sleep(800);
-    story.restart(leader);
+  *nemesis(nemesis) {
+    const leader = yield* nemesis.untilLeader();
+    yield* nemesis.sleep(1500);
+    nemesis.crash(leader, 'keep');
+    yield* nemesis.untilLeader(5000, leader);
+    yield* nemesis.sleep(800);
+    nemesis.restart(leader);
   },
   sometimes: [],
 };
@@ -192,19 +197,19 @@ const lessonElection: EtcdScenario = {
 
 const lessonReplication: EtcdScenario = {
   name: 'lesson-replication',
-  description: 'A client writes a value now and then; a follower misses some entries and gets them later.',
+  description: 'A client writes occasionally. A follower misses some entries and catches up later.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 1,
   durationMs: 7000,
   links: visibleLinks,
   workload: calmWriters(250),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    const follower = story.followers().at(-1) ?? 1;
-    yield* story.sleep(2000);
-    story.isolate(follower);
-    yield* story.sleep(700);
-    story.heal();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    const follower = nemesis.followers().at(-1) ?? 1;
+    yield* nemesis.sleep(2000);
+    nemesis.isolate(follower);
+    yield* nemesis.sleep(700);
+    nemesis.heal();
   },
   sometimes: [],
 };
@@ -214,98 +219,98 @@ const lessonReplication: EtcdScenario = {
 const lessonSplitVote: EtcdScenario = {
   name: 'lesson-split-vote',
   description:
-    'Four members on a network as slow as their heartbeats are frequent: when the leader crashes, two of the other three stand at once.',
+    'Four members on a network whose latency equals the heartbeat interval. When the leader crashes, two of the others campaign at once.',
   machines: { etcd: etcd({ members: 4 }) },
   clients: 1,
   durationMs: 12_000,
   links: { delayMinNs: 100 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
   workload: calmWriters(500),
-  *nemesis(story) {
-    const leader = yield* story.untilLeader();
-    yield* story.sleep(2000);
-    story.crash(leader, 'keep');
-    yield* story.untilLeader(8000, leader);
-    yield* story.sleep(500);
-    story.restart(leader);
+  *nemesis(nemesis) {
+    const leader = yield* nemesis.untilLeader();
+    yield* nemesis.sleep(2000);
+    nemesis.crash(leader, 'keep');
+    yield* nemesis.untilLeader(8000, leader);
+    yield* nemesis.sleep(500);
+    nemesis.restart(leader);
   },
   sometimes: [],
 };
 
 // --- pre vote
 
-function cutOffFollower(preVote: boolean): EtcdScenario {
-  const what = preVote ? 'asks before it stands for election' : 'stands for election without asking';
+function isolatedFollower(preVote: boolean): EtcdScenario {
+  const what = preVote ? 'requests pre-votes before it campaigns' : 'campaigns without a pre-vote';
   return {
     name: preVote ? 'lesson-prevote-on' : 'lesson-prevote-off',
-    description: `A follower is cut off, ${what}, and comes back.`,
+    description: `A follower is partitioned, ${what}, and rejoins.`,
     machines: { etcd: etcd({ members: 3, preVote }) },
     clients: 2,
     durationMs: 11_000,
     links: visibleLinks,
     workload: calmWriters(300),
-    *nemesis(story) {
-      yield* story.untilLeader();
-      const [follower = 1] = story.followers();
-      yield* story.sleep(1000);
-      story.isolate(follower);
-      yield* story.sleep(5000);
-      story.heal();
+    *nemesis(nemesis) {
+      yield* nemesis.untilLeader();
+      const [follower = 1] = nemesis.followers();
+      yield* nemesis.sleep(1000);
+      nemesis.isolate(follower);
+      yield* nemesis.sleep(5000);
+      nemesis.heal();
     },
     sometimes: [],
   };
 }
 
-const lessonPreVoteOff = cutOffFollower(false);
-const lessonPreVoteOn = cutOffFollower(true);
+const lessonPreVoteOff = isolatedFollower(false);
+const lessonPreVoteOn = isolatedFollower(true);
 
 // --- snapshot
 
 const lessonSnapshot: EtcdScenario = {
   name: 'lesson-snapshot',
-  description: 'A follower is cut off until the leader has thrown away the entries that it needs next.',
+  description: 'A follower is partitioned until the leader has compacted the entries that it needs.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
   clients: 3,
   durationMs: 9000,
   links: visibleLinks,
   workload: calmWriters(80),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    const [follower = 1] = story.followers();
-    yield* story.sleep(1000);
-    story.isolate(follower);
-    yield* story.sleep(3000);
-    story.heal();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    const [follower = 1] = nemesis.followers();
+    yield* nemesis.sleep(1000);
+    nemesis.isolate(follower);
+    yield* nemesis.sleep(3000);
+    nemesis.heal();
   },
   sometimes: [],
 };
 
 // --- membership
 
-/** Changes are taken only when all voters have been connected for 5 s. */
+/** etcd accepts a membership change only after all voters have been connected for 5 s. */
 const connectedMs = 5500;
 
 const lessonMembership: EtcdScenario = {
   name: 'lesson-membership',
-  description: 'A fourth machine joins as a learner, catches up and is promoted; then the leader is removed.',
+  description: 'A fourth machine joins as a learner, catches up and is promoted. Then the leader is removed.',
   machines: { etcd: etcd({ members: 3, spares: 1 }) },
   clients: 2,
   durationMs: 16_000,
   links: visibleLinks,
   workload: calmWriters(150),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    yield* story.sleep(connectedMs);
-    const [spare = 4] = story.spares;
-    yield* story.addMember(spare, 'addLearner');
-    // Refused until the learner has caught up.
-    for (let tries = 0; tries < 30 && story.isLearner(spare); tries++) {
-      yield* story.sleep(150);
-      yield* story.admin('promoteMember', spare, story.leader());
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    yield* nemesis.sleep(connectedMs);
+    const [spare = 4] = nemesis.spares;
+    yield* nemesis.addMember(spare, 'addLearner');
+    // The promotion is rejected until the learner has caught up.
+    for (let tries = 0; tries < 30 && nemesis.isLearner(spare); tries++) {
+      yield* nemesis.sleep(150);
+      yield* nemesis.admin('promoteMember', spare, nemesis.leader());
     }
-    yield* story.sleep(connectedMs);
-    const leader = story.leader();
-    const [via = 1] = story.followers();
-    yield* story.admin('removeMember', leader, via);
+    yield* nemesis.sleep(connectedMs);
+    const leader = nemesis.leader();
+    const [via = 1] = nemesis.followers();
+    yield* nemesis.admin('removeMember', leader, via);
   },
   sometimes: [],
 };
@@ -320,21 +325,21 @@ function* watchAll({ etcd }: WorkloadClient): Script {
 const lessonWatchResume: EtcdScenario = {
   name: 'lesson-watch-resume',
   description:
-    'One client writes, another one watches; a process ends, a machine loses its power, and the watch goes on.',
+    'One client writes and another watches. The watch survives a process crash and a power loss.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 9000,
   links: visibleLinks,
   workload: (client) => (client.number === 1 ? calmWriters(100)(client) : watchAll(client)),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    yield* story.sleep(1500);
-    // With seed 1 the watch is at n3, and goes on at n1: first a process ends, then a machine loses its power.
-    story.crash(3, 'keep', true);
-    yield* story.sleep(700);
-    story.restart(3);
-    yield* story.sleep(1200);
-    yield* story.bounce(1, 700, 'drop');
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    yield* nemesis.sleep(1500);
+    // With seed 1 the watch starts on n3 and resumes on n1. Crash n3's process, then cut n1's power.
+    nemesis.crash(3, 'keep', true);
+    yield* nemesis.sleep(700);
+    nemesis.restart(3);
+    yield* nemesis.sleep(1200);
+    yield* nemesis.bounce(1, 700, 'drop');
   },
   sometimes: [],
 };
@@ -344,7 +349,7 @@ const lessonWatchResume: EtcdScenario = {
 const ttlSeconds = 2;
 const lock = bytes('lock');
 
-/** Holds the key as long as its lease lives. */
+/** Puts the key with a lease and keeps the lease alive. */
 function* hold(client: WorkloadClient): Script {
   const { etcd } = client;
   for (;;) {
@@ -360,13 +365,13 @@ function* hold(client: WorkloadClient): Script {
   }
 }
 
-/** Waits until the key is gone, and takes it. */
+/** Waits until the key is deleted, then takes it. */
 function* wait(client: WorkloadClient): Script {
   const { etcd } = client;
   const watch = yield* etcd.watch({ key: lock, start_revision: 1 });
   for (;;) {
-    const answer = yield* watch.next(1000);
-    if (answer?.kind === 'events' && answer.events.some(({ type }) => type === 'DELETE')) break;
+    const response = yield* watch.next(1000);
+    if (response?.kind === 'events' && response.events.some(({ type }) => type === 'DELETE')) break;
   }
   yield* client.put('lock', 'held by c2');
 }
@@ -374,26 +379,26 @@ function* wait(client: WorkloadClient): Script {
 const lessonLeaseExpiry: EtcdScenario = {
   name: 'lesson-lease-expiry',
   description:
-    'A client holds a key by a lease of two seconds and is cut off; the lease ends, and the key goes with it.',
+    'A client holds a key with a 2 s lease and is partitioned. The lease expires and the key is deleted.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 12_000,
   links: visibleLinks,
   workload: (client) => (client.number === 1 ? hold(client) : wait(client)),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    yield* story.sleep(4000);
-    story.cutOffClient(1);
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    yield* nemesis.sleep(4000);
+    nemesis.partitionClient(1);
   },
   sometimes: [],
 };
 
 // --- v2 watch
 
-/** More than the 1,000 that a member remembers for those who watch by the v2 API. */
+/** More than the 1,000 events that the v2 API keeps for watchers. */
 const changes = 1200;
 const changesPerTxn = 20;
-/** Long enough for all of them. */
+/** Long enough for all the changes to be written. */
 const awayMs = 4500;
 
 /** Each txn is one revision with as many events as it has puts. */
@@ -417,18 +422,18 @@ function* watchJobs({ etcd }: WorkloadClient): Script {
 
 const lessonV2Watch: EtcdScenario = {
   name: 'lesson-v2-watch',
-  description: 'A watcher is cut off while 1,200 changes are made, and asks for them when it is back.',
+  description: 'A watcher is partitioned during 1,200 changes, and requests them when it reconnects.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 12_000,
   links: visibleLinks,
   workload: (client) => (client.number === 1 ? write(client) : watchJobs(client)),
-  *nemesis(story) {
-    yield* story.untilLeader();
-    yield* story.sleep(500);
-    story.cutOffClient(2);
-    yield* story.sleep(awayMs);
-    story.heal();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
+    yield* nemesis.sleep(500);
+    nemesis.partitionClient(2);
+    yield* nemesis.sleep(awayMs);
+    nemesis.heal();
   },
   sometimes: [],
 };
@@ -438,7 +443,7 @@ const lessonV2Watch: EtcdScenario = {
 const members = 3;
 const prefix = 'big/';
 
-/** Writes until there is no room, reads, makes room as a person would, and writes again. */
+/** Writes until the quota is exceeded, reads, frees space as an operator would, and writes again. */
 function* fillAndEmpty(client: WorkloadClient): Script {
   const { etcd } = client;
   for (let count = 1; ; count++) {
@@ -466,23 +471,26 @@ function* makeRoom({ etcd }: WorkloadClient): Script {
 const lessonQuotaAlarm: EtcdScenario = {
   name: 'lesson-quota-alarm',
   description:
-    'A client fills the database up to its quota, is refused, makes room, disarms the alarm, and writes on.',
+    'A client fills the database to its quota, has a write rejected, frees space, disarms the alarm, and writes again.',
   machines: { etcd: etcd({ members, quotaBytes: 160 * 1024 }) },
   clients: 1,
   durationMs: 11_500,
   links: visibleLinks,
   workload: fillAndEmpty,
-  *nemesis(story) {
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    yield* nemesis.untilLeader();
   },
   sometimes: [],
 };
 
 // --- lessons
 
-/** Small stories for lessons, each about one thing. Not of the catalogue: they look for nothing. */
+/**
+ * The lesson scenarios, each about one concept. They are not in the catalogue, because they do not search for
+ * bugs.
+ */
 export const lessonScenarios: readonly EtcdScenario[] = [
-  ...lessonsFromZero,
+  ...introLessons,
   lessonElection,
   lessonReplication,
   lessonSplitVote,

@@ -1,7 +1,7 @@
 /**
- * Scenarios that replay a stored fault schedule, for the docs, the lessons and the viewer's start page. Changes
- * to the random nemesis or the triggered faults do not affect them. The seed still selects message delays and
- * client operations.
+ * Scenarios that replay a stored fault schedule, for the docs, the lessons and the viewer's start page.
+ * Changes to the random nemesis or the triggered faults do not affect them. The seed still selects message
+ * delays and client operations.
  *
  * To add one, copy `faultSchedule` and `options.knobs` from the output of `detcd run --json`.
  */
@@ -35,12 +35,12 @@ export function recordedScenarios(sources: readonly CompleteScenario[]): Complet
       name,
       seedPrefix: source,
       machines: Object.fromEntries(machines),
-      *nemesis(story) {
+      *nemesis(nemesis) {
         let nowNs = 0;
         for (const { atNs, ...fault } of faults) {
-          if (atNs > nowNs) yield* story.sleep((atNs - nowNs) / nsPerMs);
+          if (atNs > nowNs) yield* nemesis.sleep((atNs - nowNs) / nsPerMs);
           nowNs = atNs;
-          story.inject(fault);
+          nemesis.inject(fault);
         }
       },
     };
@@ -53,43 +53,43 @@ const recordings: readonly Recording[] = [
     name: 'recorded-leader-isolated',
     source: 'leader-isolated',
     faults: [
-      { atNs: 2_749_445_691, kind: 'cut', from: [2], to: [6, 7, 8, 9, 10] },
-      { atNs: 3_117_445_691, kind: 'mend', from: [2], to: [6, 7, 8, 9, 10] },
-      { atNs: 4_638_000_000, kind: 'note', text: 'cutting off the leader n3' },
-      { atNs: 4_638_000_000, kind: 'cut', from: [3], to: [1, 2, 4, 5] },
-      { atNs: 4_638_000_000, kind: 'cut', from: [1, 2, 4, 5], to: [3] },
-      { atNs: 5_723_000_000, kind: 'goal', goal: 'a new leader was elected while the old one was cut off' },
-      { atNs: 6_273_340_959, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 6_273_340_959, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 2_749_445_691, kind: 'partition', from: [2], to: [6, 7, 8, 9, 10] },
+      { atNs: 3_117_445_691, kind: 'release', from: [2], to: [6, 7, 8, 9, 10] },
+      { atNs: 4_638_000_000, kind: 'note', text: 'isolating the leader n3' },
+      { atNs: 4_638_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
+      { atNs: 4_638_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
+      { atNs: 5_723_000_000, kind: 'goal', goal: 'a new leader was elected while the old one was partitioned' },
+      { atNs: 6_273_340_959, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 6_273_340_959, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
       { atNs: 6_273_340_959, kind: 'flood', member: 2, count: 100 },
       { atNs: 7_558_340_959, kind: 'flood', member: 5, count: 20 },
-      { atNs: 7_558_340_959, kind: 'mend', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 7_558_340_959, kind: 'mend', from: [1, 3, 4, 5], to: [2] },
-      { atNs: 7_558_340_959, kind: 'cut', from: [1, 3, 4, 5], to: [2], only: ['MsgApp'] },
+      { atNs: 7_558_340_959, kind: 'release', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 7_558_340_959, kind: 'release', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 7_558_340_959, kind: 'partition', from: [1, 3, 4, 5], to: [2], only: ['MsgApp'] },
       { atNs: 7_757_340_959, kind: 'crash', member: 5, mode: 'keep' },
-      { atNs: 7_757_340_959, kind: 'mend', from: [1, 2, 3, 4, 5], to: [1, 2, 3, 4, 5] },
+      { atNs: 7_757_340_959, kind: 'release', from: [1, 2, 3, 4, 5], to: [1, 2, 3, 4, 5] },
       { atNs: 8_153_000_000, kind: 'heal' },
       {
         atNs: 9_218_000_000,
         kind: 'goal',
-        goal: 'the old leader stepped down once it heard of the new term',
+        goal: 'the old leader stepped down once it learned of the new term',
       },
       { atNs: 9_839_340_959, kind: 'restart', member: 5 },
-      { atNs: 11_147_000_000, kind: 'note', text: 'cutting off the leader n1' },
-      { atNs: 11_147_000_000, kind: 'cut', from: [1], to: [2, 3, 4, 5] },
-      { atNs: 11_147_000_000, kind: 'cut', from: [2, 3, 4, 5], to: [1] },
+      { atNs: 11_147_000_000, kind: 'note', text: 'isolating the leader n1' },
+      { atNs: 11_147_000_000, kind: 'partition', from: [1], to: [2, 3, 4, 5] },
+      { atNs: 11_147_000_000, kind: 'partition', from: [2, 3, 4, 5], to: [1] },
       { atNs: 13_366_000_000, kind: 'heal' },
-      { atNs: 15_756_000_000, kind: 'note', text: 'cutting off the leader n5' },
-      { atNs: 15_756_000_000, kind: 'cut', from: [5], to: [1, 2, 3, 4] },
-      { atNs: 15_756_000_000, kind: 'cut', from: [1, 2, 3, 4], to: [5] },
+      { atNs: 15_756_000_000, kind: 'note', text: 'isolating the leader n5' },
+      { atNs: 15_756_000_000, kind: 'partition', from: [5], to: [1, 2, 3, 4] },
+      { atNs: 15_756_000_000, kind: 'partition', from: [1, 2, 3, 4], to: [5] },
       { atNs: 18_360_000_000, kind: 'heal' },
-      { atNs: 21_128_000_000, kind: 'note', text: 'cutting off the leader n2' },
-      { atNs: 21_128_000_000, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 21_128_000_000, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 21_128_000_000, kind: 'note', text: 'isolating the leader n2' },
+      { atNs: 21_128_000_000, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 21_128_000_000, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
       { atNs: 23_130_000_000, kind: 'heal' },
-      { atNs: 25_949_000_000, kind: 'note', text: 'cutting off the leader n3' },
-      { atNs: 25_949_000_000, kind: 'cut', from: [3], to: [1, 2, 4, 5] },
-      { atNs: 25_949_000_000, kind: 'cut', from: [1, 2, 4, 5], to: [3] },
+      { atNs: 25_949_000_000, kind: 'note', text: 'isolating the leader n3' },
+      { atNs: 25_949_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
+      { atNs: 25_949_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
       { atNs: 28_730_000_000, kind: 'heal' },
     ],
   },
@@ -122,8 +122,8 @@ const recordings: readonly Recording[] = [
       { atNs: 0, kind: 'disk', member: 3, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
       { atNs: 0, kind: 'disk', member: 4, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
       { atNs: 0, kind: 'disk', member: 5, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
-      { atNs: 1_637_919_500, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 1_637_919_500, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 1_637_919_500, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 1_637_919_500, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
       { atNs: 1_637_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
       { atNs: 2_638_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
       { atNs: 2_711_209_487, kind: 'stop', member: 3 },
@@ -134,8 +134,8 @@ const recordings: readonly Recording[] = [
       { atNs: 4_382_000_000, kind: 'crash', member: 3, mode: 'tear' },
       { atNs: 4_382_000_000, kind: 'crash', member: 2, mode: 'tear' },
       { atNs: 4_382_000_000, kind: 'heal' },
-      { atNs: 4_746_919_500, kind: 'mend', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 4_746_919_500, kind: 'mend', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 4_746_919_500, kind: 'release', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 4_746_919_500, kind: 'release', from: [1, 3, 4, 5], to: [2] },
       { atNs: 5_320_000_000, kind: 'restart', member: 3 },
       { atNs: 5_593_000_000, kind: 'restart', member: 5 },
       { atNs: 5_758_000_000, kind: 'restart', member: 2 },
@@ -163,24 +163,24 @@ const recordings: readonly Recording[] = [
     faults: [
       { atNs: 1_319_965_742, kind: 'stop', member: 3 },
       { atNs: 1_429_965_742, kind: 'restart', member: 3 },
-      { atNs: 2_266_000_000, kind: 'cut', from: [2], to: [1, 3] },
-      { atNs: 2_266_000_000, kind: 'cut', from: [1, 3], to: [2] },
-      { atNs: 2_367_077_666, kind: 'cut', from: [1], to: [2, 3] },
-      { atNs: 2_367_077_666, kind: 'cut', from: [2, 3], to: [1] },
-      { atNs: 2_840_310_572, kind: 'cut', from: [3], to: [1, 2] },
-      { atNs: 2_840_310_572, kind: 'cut', from: [1, 2], to: [3] },
+      { atNs: 2_266_000_000, kind: 'partition', from: [2], to: [1, 3] },
+      { atNs: 2_266_000_000, kind: 'partition', from: [1, 3], to: [2] },
+      { atNs: 2_367_077_666, kind: 'partition', from: [1], to: [2, 3] },
+      { atNs: 2_367_077_666, kind: 'partition', from: [2, 3], to: [1] },
+      { atNs: 2_840_310_572, kind: 'partition', from: [3], to: [1, 2] },
+      { atNs: 2_840_310_572, kind: 'partition', from: [1, 2], to: [3] },
       { atNs: 4_372_000_000, kind: 'heal' },
       { atNs: 4_621_077_666, kind: 'crash', member: 1, mode: 'drop' },
       { atNs: 4_621_077_666, kind: 'crash', member: 2, mode: 'drop' },
       { atNs: 4_621_077_666, kind: 'crash', member: 3, mode: 'drop' },
-      { atNs: 4_621_077_666, kind: 'mend', from: [1], to: [2, 3] },
-      { atNs: 4_621_077_666, kind: 'mend', from: [2, 3], to: [1] },
+      { atNs: 4_621_077_666, kind: 'release', from: [1], to: [2, 3] },
+      { atNs: 4_621_077_666, kind: 'release', from: [2, 3], to: [1] },
       { atNs: 4_621_077_666, kind: 'restart', member: 1 },
       { atNs: 4_640_077_666, kind: 'restart', member: 2 },
       { atNs: 5_752_310_572, kind: 'flood', member: 1, count: 250 },
       { atNs: 5_913_077_666, kind: 'restart', member: 3 },
-      { atNs: 6_078_310_572, kind: 'mend', from: [3], to: [1, 2] },
-      { atNs: 6_078_310_572, kind: 'mend', from: [1, 2], to: [3] },
+      { atNs: 6_078_310_572, kind: 'release', from: [3], to: [1, 2] },
+      { atNs: 6_078_310_572, kind: 'release', from: [1, 2], to: [3] },
       { atNs: 7_169_000_000, kind: 'crash', member: 1, mode: 'random' },
       { atNs: 8_794_000_000, kind: 'restart', member: 1 },
       { atNs: 11_269_000_000, kind: 'crash', member: 3, mode: 'random' },

@@ -1,11 +1,13 @@
 /**
- * Who finds out sooner that a machine is gone, and who cries wolf: gossip, or a lease in etcd? The same troubles for both:
+ * Compares two failure detectors, gossip and etcd leases, by detection time and false positives. Both face
+ * the same faults:
  *
- *     four times     a machine loses the network for 3 s
- *     four times     another one for 6 s
- *     then           one loses it for ever
+ *     four times     a machine is partitioned for 3 s
+ *     four times     a machine is partitioned for 6 s
+ *     then           a machine is partitioned for 60 s, which counts as a permanent failure
  *
- * With gossip each machine is a member. With leases each machine is a client of three members: it keeps a key by its lease, and watches all keys.
+ * With gossip, each machine is a member. With leases, each machine is a client of a three-member etcd
+ * cluster: it holds a leased key and watches the keys of all machines.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
@@ -15,14 +17,14 @@ import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { modelScenario, nodes } from './model_scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { Gossiper } from './swim.ts';
-import { type Seen, witness } from './swim_stories.ts';
+import { type ViewRecord, observeViews } from './swim_scenarios.ts';
 
-/** What `detcd compare` can show: one trouble for several systems, and a table of what came of it. */
+/** A table for `detcd compare`: the results of running the same experiment on several systems. */
 export interface Comparison {
   readonly name: string;
-  readonly sentence: string;
+  readonly description: string;
   readonly columns: readonly string[];
-  /** Each as soon as it is known. `machines`: how many of them, instead of the usual numbers. */
+  /** Yields each row as soon as it is computed. `machines` overrides the default cluster sizes. */
   readonly rows: (seeds: readonly string[], machines?: number) => Iterable<readonly string[]>;
 }
 
@@ -32,88 +34,88 @@ interface Outage {
   readonly lengthMs: number;
 }
 
-/** `by` takes `about` for gone from now on. */
-interface Burial {
+/** Machine `by` declared machine `about` dead. */
+interface Detection {
   readonly by: number;
   readonly about: number;
   readonly atMs: number;
 }
 
-/** What happened in one run, and what the machines made of it. */
+/** The outages of one run, and the failures that the machines reported. */
 interface Observation {
   readonly outages: Outage[];
-  readonly burials: Burial[];
+  readonly detections: Detection[];
 }
 
 const shortMs = 3000;
 const longMs = 6000;
 const foreverMs = 60_000;
 const lengthsMs = [...Array<number>(4).fill(shortMs), ...Array<number>(4).fill(longMs), foreverMs];
-/** Between two outages: by then all is calm again. */
+/** The time between outages, long enough for the system to settle. */
 const calmMs = 25_000;
-/** Nobody's timers are to know the moment. */
+/** The maximum jitter, so that outages do not align with any timer. */
 const lateMsMax = 5000;
 const durationMs = lengthsMs.reduce((sum, lengthMs) => sum + calmMs + lateMsMax + lengthMs, 0);
 
-function* troubles(
-  story: Nemesis,
+function* injectOutages(
+  nemesis: Nemesis,
   outages: Outage[],
   machines: number,
-  cutOff: (machine: number) => void,
+  isolate: (machine: number) => void,
 ): Script {
   let atMs = 0;
   for (const [i, lengthMs] of lengthsMs.entries()) {
-    const waitMs = calmMs + story.random.below(lateMsMax);
-    yield* story.sleep(waitMs);
+    const waitMs = calmMs + nemesis.random.below(lateMsMax);
+    yield* nemesis.sleep(waitMs);
     atMs += waitMs;
     const machine = 1 + (i % machines);
     outages.push({ machine, atMs, lengthMs });
-    cutOff(machine);
-    yield* story.sleep(lengthMs);
+    isolate(machine);
+    yield* nemesis.sleep(lengthMs);
     atMs += lengthMs;
-    story.heal();
+    nemesis.heal();
   }
 }
 
 function byGossip(machines: number, seed: string): Observation {
   const outages: Outage[] = [];
-  const burials: Burial[] = [];
+  const detections: Detection[] = [];
   const scenario = modelScenario({
     name: 'detection-by-gossip',
     clients: 1,
     durationMs,
     machines: nodes((machine) => new Gossiper(machine), { count: machines }),
-    workload: witness,
-    nemesis: (story) => troubles(story, outages, machines, (machine) => story.isolate(machine)),
+    workload: observeViews,
+    nemesis: (nemesis) => injectOutages(nemesis, outages, machines, (machine) => nemesis.isolate(machine)),
     check({ notes }) {
       const before = new Map<number, readonly number[]>();
       for (const { ns, data } of notes) {
-        const { member: by, view } = data as Seen;
+        const { member: by, view } = data as ViewRecord;
         const dead = view?.dead ?? [];
         const fresh = dead.filter((each) => before.get(by)?.includes(each) !== true);
-        burials.push(...fresh.map((about) => ({ by, about, atMs: ns / 1e6 })));
+        detections.push(...fresh.map((about) => ({ by, about, atMs: ns / 1e6 })));
         before.set(by, dead);
       }
       return [];
     },
   });
   runScenario({ scenario, seed });
-  return { outages, burials };
+  return { outages, detections };
 }
 
-// --- the same with leases
+// --- etcd leases
 
 const prefix = 'machines/';
 
-/** Keeps its own key, and watches those of all. */
+/** Keeps its own key alive and watches the keys of all machines. */
 function* leaseHolder(client: WorkloadClient, ttlSeconds: number): Script {
   const { etcd, number } = client;
   const watch = yield* etcd.watch(prefixRange(bytes(prefix)));
   for (let isThere = false; ;) {
     if (!isThere) isThere = yield* register(client, ttlSeconds);
-    const answer = yield* watch.next(1000);
-    if (answer?.kind !== 'events') continue;
-    for (const { type, kv } of answer.events) {
+    const response = yield* watch.next(1000);
+    if (response?.kind !== 'events') continue;
+    for (const { type, kv } of response.events) {
       if (type === 'PUT') continue;
       const about = Number(text(kv.key).slice(prefix.length));
       if (about === number) isThere = false;
@@ -134,17 +136,17 @@ function* register({ etcd, number }: WorkloadClient, ttlSeconds: number): Script
 function byLease(ttlSeconds: number): (machines: number, seed: string) => Observation {
   return (machines, seed) => {
     const outages: Outage[] = [];
-    const burials: Burial[] = [];
+    const detections: Detection[] = [];
     const scenario: EtcdScenario = {
       name: 'detection-by-lease',
-      description: 'Each machine keeps a key by its lease, and watches those of the others.',
+      description: 'Each machine holds a leased key and watches the keys of the others.',
       machines: { etcd: etcd() },
       clients: machines,
       durationMs,
       workload: (client) => leaseHolder(client, ttlSeconds),
-      nemesis: (story) => troubles(story, outages, machines, (machine) => story.cutOffClient(machine)),
+      nemesis: (nemesis) => injectOutages(nemesis, outages, machines, (machine) => nemesis.partitionClient(machine)),
       check({ notes }) {
-        burials.push(
+        detections.push(
           ...notes.map(({ client, ns, data }) => ({ by: client, about: data as number, atMs: ns / 1e6 })),
         );
         return [];
@@ -152,57 +154,60 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
       sometimes: [],
     };
     runScenario({ scenario, seed });
-    return { outages, burials };
+    return { outages, detections };
   };
 }
 
 // --- the table
 
 interface Result {
-  /** From the end of a machine until the first of the others knew, and until the last did; Infinity if one never did. */
+  /**
+   * The time from the permanent failure until the first, and the last, other machine detected it. Infinity if
+   * that never happened.
+   */
   readonly firstMs: number;
   readonly lastMs: number;
-  /** Outages that passed, by their length, after which somebody else took a machine for gone. */
-  readonly falseAlarms: ReadonlyMap<number, number>;
+  /** By outage length: the number of temporary outages during which a machine was declared dead. */
+  readonly falsePositives: ReadonlyMap<number, number>;
 }
 
-function resultOf({ outages, burials }: Observation, machines: number): Result {
-  const falseAlarms = new Map([
+function resultOf({ outages, detections }: Observation, machines: number): Result {
+  const falsePositives = new Map([
     [shortMs, 0],
     [longMs, 0],
   ]);
   const learned: number[] = [];
   for (const { machine, atMs, lengthMs } of outages) {
-    // What a machine without a network thinks of the others is no news to anybody.
-    const heard = burials.filter(
-      ({ by, atMs: buriedMs }) => by !== machine && buriedMs >= atMs && buriedMs < atMs + lengthMs + calmMs,
+    // Ignore what the partitioned machine itself reports.
+    const reported = detections.filter(
+      ({ by, atMs: detectedMs }) => by !== machine && detectedMs >= atMs && detectedMs < atMs + lengthMs + calmMs,
     );
     if (lengthMs !== foreverMs)
-      falseAlarms.set(lengthMs, (falseAlarms.get(lengthMs) ?? 0) + Math.min(1, heard.length));
-    else learned.push(...heard.filter(({ about }) => about === machine).map((each) => each.atMs - atMs));
+      falsePositives.set(lengthMs, (falsePositives.get(lengthMs) ?? 0) + Math.min(1, reported.length));
+    else learned.push(...reported.filter(({ about }) => about === machine).map((each) => each.atMs - atMs));
   }
   const lastMs = learned.length < machines - 1 ? Infinity : Math.max(...learned);
-  return { firstMs: Math.min(...learned), lastMs, falseAlarms };
+  return { firstMs: Math.min(...learned), lastMs, falsePositives };
 }
 
-const ways = [
+const detectors = [
   ['gossip (SWIM)', byGossip],
-  ['etcd, leases of 5 s', byLease(5)],
-  ['etcd, leases of 10 s', byLease(10)],
+  ['etcd, 5 s leases', byLease(5)],
+  ['etcd, 10 s leases', byLease(10)],
 ] as const;
 
 const sizes = [5, 20, 50];
 
 export const detection: Comparison = {
   name: 'detection',
-  sentence: 'A machine loses the network: who learns of it, how soon, and how often was it a false alarm?',
-  columns: ['', 'machines', 'first knows', 'last knows', 'false alarms: 3 s', '6 s without network'],
+  description: 'A machine is partitioned: how soon do the others detect it, and how often is a short outage mistaken for a failure?',
+  columns: ['', 'machines', 'first detection', 'last detection', 'false positives: 3 s outage', '6 s outage'],
   *rows(seeds, size) {
     for (const machines of size === undefined ? sizes : [size]) {
-      for (const [name, observe] of ways) {
+      for (const [name, observe] of detectors) {
         const results = seeds.map((seed) => resultOf(observe(machines, seed), machines));
-        const alarms = (lengthMs: number): string => {
-          const found = results.reduce((sum, { falseAlarms }) => sum + (falseAlarms.get(lengthMs) ?? 0), 0);
+        const formatFalsePositives = (lengthMs: number): string => {
+          const found = results.reduce((sum, { falsePositives }) => sum + (falsePositives.get(lengthMs) ?? 0), 0);
           return `${found} of ${4 * seeds.length}`;
         };
         const typical = (times: readonly number[]): string => seconds(median(times));
@@ -211,8 +216,8 @@ export const detection: Comparison = {
           String(machines),
           typical(results.map(({ firstMs }) => firstMs)),
           typical(results.map(({ lastMs }) => lastMs)),
-          alarms(shortMs),
-          alarms(longMs),
+          formatFalsePositives(shortMs),
+          formatFalsePositives(longMs),
         ];
       }
     }

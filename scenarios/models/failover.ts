@@ -1,11 +1,12 @@
 /**
- * The same fault on all systems: written once, and run on each.
+ * Runs the same faults against every system:
  *
- *     at 5 to 8 s    whoever leads is cut off, together with half of the clients
- *     10 s later     the network is whole again
- *     5 s later      whoever leads now loses power for 3 s
+ *     at 5 to 8 s    the leader is partitioned, together with half of the clients
+ *     10 s later     the partition heals
+ *     5 s later      the current leader loses power for 3 s
  *
- * Clients write new keys, and read the one that another wrote last. In the end they look for all that was acknowledged.
+ * Each client writes new keys and reads the latest key written by another client. At the end, it reads back
+ * all its acknowledged writes.
  */
 import { bytes, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -22,16 +23,16 @@ import { Store as RangeStore } from './multiraft.ts';
 import { Router } from './percolator.ts';
 import type { Command } from './redis.ts';
 import { redis } from './redis_sentinel.ts';
-import { findPrimary, quick } from './redis_stories.ts';
-import { Connection } from './zookeeper_stories.ts';
+import { findPrimary, fastFailover } from './redis_scenarios.ts';
+import { Connection } from './zookeeper_scenarios.ts';
 import { Server } from './zookeeper.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 
-/** What each system's clients can do, whatever it calls it. */
+/** A common client interface to all the systems. */
 interface Store {
-  /** Whether it was acknowledged. */
+  /** Returns whether the write was acknowledged. */
   write(key: string): Script<boolean>;
-  /** Whether it is there; null: no answer. */
+  /** Returns whether the key exists, or null if there was no response. */
   read(key: string): Script<boolean | null>;
 }
 
@@ -42,18 +43,18 @@ interface AnyClient {
   note(topic: string, data: unknown): void;
 }
 
-function* trouble(story: Nemesis): Script {
-  yield* story.untilLeader();
-  yield* story.sleepBetween(5000, 8000);
-  const leader = story.leader();
-  const clients = Array.from({ length: story.clientCount }, (_, i) => story.endpointOfClient(i + 1));
+function* partitionThenCrash(nemesis: Nemesis): Script {
+  yield* nemesis.untilLeader();
+  yield* nemesis.sleepBetween(5000, 8000);
+  const leader = nemesis.leader();
+  const clients = Array.from({ length: nemesis.clientCount }, (_, i) => nemesis.endpointOfClient(i + 1));
   const half = clients.length / 2;
-  story.partition([leader, ...clients.slice(0, half)], [...story.others(leader), ...clients.slice(half)]);
-  yield* story.sleep(10_000);
-  story.heal();
-  yield* story.sleep(5000);
-  const next = yield* story.untilLeader();
-  if (next !== 0) yield* story.bounce(next, 3000);
+  nemesis.partition([leader, ...clients.slice(0, half)], [...nemesis.others(leader), ...clients.slice(half)]);
+  yield* nemesis.sleep(10_000);
+  nemesis.heal();
+  yield* nemesis.sleep(5000);
+  const next = yield* nemesis.untilLeader();
+  if (next !== 0) yield* nemesis.bounce(next, 3000);
 }
 
 const members = 5;
@@ -63,25 +64,25 @@ const common = {
   durationMs: 40_000,
   windDownMs: 120_000,
   links: { reorderPer10k: 0 },
-  nemesis: trouble,
-  description: 'Whoever leads is cut off with half of the clients, and later another loses power.',
+  nemesis: partitionThenCrash,
+  description: 'The leader is partitioned with half of the clients. Later the next leader loses power.',
   sometimes: [],
 } as const;
-/** Until every system has found its leader, and its members have caught up. */
+/** Long enough for every system to elect a leader and for its members to catch up. */
 const settledMs = 20_000;
 
-/** What all clients of one run saw. */
+/** Counts what the clients of one run observed. */
 class Tally {
   acknowledged = 0;
   lost = 0;
   reads = 0;
   stale = 0;
-  /** The longest that a client waited from one acknowledged write to the next. */
+  /** The longest gap between two acknowledged writes of one client. */
   waitMs = 0;
-  /** The last key of each client; who wrote last comes last. */
+  /** Each client's latest key, ordered from least to most recently written. */
   private readonly newest = new Map<number, string>();
 
-  judge(observed: Observed): readonly [] {
+  recordWaits(observed: Observed): readonly [] {
     this.waitMs = longestWaitMs(observed);
     return [];
   }
@@ -134,7 +135,7 @@ function through(program: (machine: Machine) => Program, storeOf: (client: Clien
       name: 'failover',
       machines: nodes(program, { count: members }),
       workload: (client) => tally.use(client, storeOf(client)),
-      check: (observed) => tally.judge(observed),
+      check: (observed) => tally.recordWaits(observed),
     };
     runScenario({ scenario, seed });
     return tally;
@@ -148,7 +149,7 @@ const throughEtcd: Run = (seed) => {
     name: 'failover',
     machines: { etcd: etcd({ members }) },
     workload: (client) => tally.use(client, etcdStore(client)),
-    check: (observed) => tally.judge(observed),
+    check: (observed) => tally.recordWaits(observed),
   };
   runScenario({ scenario, seed });
   return tally;
@@ -170,21 +171,21 @@ function multiraftStore(client: Client): Store {
   const router = new Router(client);
   return {
     *write(key) {
-      yield* router.ask({ op: 'put', key, value: 1 });
+      yield* router.request({ op: 'put', key, value: 1 });
       return true;
     },
     *read(key) {
-      return (yield* router.ask({ op: 'get', key, startTs: 1 })).value !== undefined;
+      return (yield* router.request({ op: 'get', key, startTs: 1 })).value !== undefined;
     },
   };
 }
 
 function redisStore(client: Client): Store {
   let primary = 0;
-  function* command(words: Command): Script<unknown> {
+  function* command(args: Command): Script<unknown> {
     if (primary === 0) primary = yield* findPrimary(client);
-    const answer = yield* client.ask(primary, words, { timeoutMs: 500, judged: false });
-    if (answer.status === 'ok') return answer.answer;
+    const outcome = yield* client.request(primary, args, { timeoutMs: 500, inHistory: false });
+    if (outcome.status === 'ok') return outcome.response;
     primary = 0;
     return undefined;
   }
@@ -206,11 +207,11 @@ function zookeeperStore(isSynced: boolean): (client: Client) => Store {
     const connection = new Connection(client);
     return {
       *write(key) {
-        const reply = yield* connection.ask({ op: 'create', path: `/${key}`, data: 'x' });
+        const reply = yield* connection.request({ op: 'create', path: `/${key}`, data: 'x' });
         return reply !== null && reply.error === undefined;
       },
       *read(key) {
-        if (isSynced && (yield* connection.ask({ op: 'sync' })) === null) return null;
+        if (isSynced && (yield* connection.request({ op: 'sync' })) === null) return null;
         const node = yield* connection.read(`/${key}`);
         return node === undefined ? null : node !== null;
       },
@@ -220,21 +221,21 @@ function zookeeperStore(isSynced: boolean): (client: Client) => Store {
 
 const systems: readonly (readonly [name: string, run: Run])[] = [
   ['etcd', throughEtcd],
-  ['a range of many groups', through((machine) => new RangeStore(machine), multiraftStore)],
+  ['multi-raft, one range', through((machine) => new RangeStore(machine), multiraftStore)],
   ['ZooKeeper', through((machine) => new Server(machine), zookeeperStore(false))],
   ['ZooKeeper, sync + read', through((machine) => new Server(machine), zookeeperStore(true))],
-  ['Redis with Sentinel', through(redis(quick), redisStore)],
+  ['Redis with Sentinel', through(redis(fastFailover), redisStore)],
   [
     'Redis, min-replicas 1',
-    through(redis({ ...quick, minReplicasToWrite: 1, minReplicasMaxLagMs: 2000 }), redisStore),
+    through(redis({ ...fastFailover, minReplicasToWrite: 1, minReplicasMaxLagMs: 2000 }), redisStore),
   ],
 ];
 
 export const failover: Comparison = {
   name: 'failover',
-  sentence:
-    'Whoever leads is cut off with half of the clients, later another loses power: what is lost, stale, and waited for?',
-  columns: ['', 'acknowledged writes', 'lost', 'reads', 'stale', 'longest wait of a client'],
+  description:
+    'The leader is partitioned with half of the clients, and later the next leader loses power: how many writes are lost, how many reads are stale, and how long do clients wait?',
+  columns: ['', 'acknowledged writes', 'lost', 'reads', 'stale', 'longest client wait'],
   *rows(seeds) {
     for (const [name, run] of systems) {
       const results = seeds.map(run);
@@ -253,29 +254,29 @@ export const failover: Comparison = {
   },
 };
 
-// --- one write of it, for lessons
+// --- the same partition with a single write, for the lessons
 
 const small = { ...common, machines: { etcd: etcd() }, clients: 2, windDownMs: 0 } as const;
-/** Every system has its leader by then. */
+/** By this time every system has a leader. */
 const readyMs = 4000;
 
-const oneCut = {
+const onePartition = {
   ...small,
-  description: 'Whoever leads is cut off with a client that writes; later another client looks for that.',
+  description: 'The leader is partitioned together with a client that writes. Later another client reads the key.',
   durationMs: 27_000,
-  *nemesis(story: Nemesis): Script {
-    yield* story.sleep(readyMs + 1000);
-    const leader = story.leader();
-    story.partition(
-      [leader, story.endpointOfClient(1)],
-      [...story.others(leader), story.endpointOfClient(2)],
+  *nemesis(nemesis: Nemesis): Script {
+    yield* nemesis.sleep(readyMs + 1000);
+    const leader = nemesis.leader();
+    nemesis.partition(
+      [leader, nemesis.endpointOfClient(1)],
+      [...nemesis.others(leader), nemesis.endpointOfClient(2)],
     );
-    yield* story.sleep(10_000);
-    story.heal();
+    yield* nemesis.sleep(10_000);
+    nemesis.heal();
   },
 } as const;
 
-function* writesOrLooks(client: AnyClient, store: Store): Script {
+function* writeOrRead(client: AnyClient, store: Store): Script {
   yield* client.sleep(client.number === 1 ? readyMs : 25_000);
   if (client.number !== 1) return client.note('found', yield* store.read('x'));
   yield* store.write('a');
@@ -287,47 +288,47 @@ function* writesOrLooks(client: AnyClient, store: Store): Script {
 const staleRead: ModelScenario = {
   ...small,
   name: 'lesson-stale-zookeeper',
-  description: 'A server of ZooKeeper hears late of a write, and its client reads meanwhile.',
+  description: 'A ZooKeeper server receives a write late, and its client reads in the meantime.',
   durationMs: 9000,
   machines: nodes((machine) => new Server(machine)),
-  *nemesis(story) {
-    yield* story.sleep(readyMs + 990);
-    story.hold([story.leader()], [1]);
-    yield* story.sleep(300);
-    story.heal();
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(readyMs + 990);
+    nemesis.hold([nemesis.leader()], [1]);
+    yield* nemesis.sleep(300);
+    nemesis.heal();
   },
   *workload(client) {
-    // Each stays with one server.
+    // Pin each client to one server.
     const connection = new Connection({ ...client, members: [client.number === 1 ? 2 : 1] });
     yield* client.sleep(readyMs);
     yield* connection.read('/x');
     yield* client.sleep(client.number === 1 ? 1000 : 1100);
     if (client.number === 1)
-      return client.note('stored', (yield* connection.ask({ op: 'create', path: '/x' })) !== null);
+      return client.note('stored', (yield* connection.request({ op: 'create', path: '/x' })) !== null);
     client.note('found', Boolean(yield* connection.read('/x')));
-    yield* connection.ask({ op: 'sync' });
+    yield* connection.request({ op: 'sync' });
     client.note('found', Boolean(yield* connection.read('/x')));
   },
 };
 
-// --- what etcd does when it meets the faults of the other systems' lessons
+// --- etcd under the faults of the other systems' lessons
 
 const heldRead: EtcdScenario = {
   ...small,
   name: 'lesson-stale-etcd',
-  description: 'A follower of etcd hears late of a write, and its client reads meanwhile.',
+  description: 'An etcd follower receives a write late, and its client reads in the meantime.',
   durationMs: staleRead.durationMs,
   *workload() {},
-  *nemesis(story) {
-    yield* story.sleep(readyMs + 990);
-    const [follower = 1] = story.followers();
-    story.hold([story.leader()], [follower]);
-    yield* story.sleep(50);
-    story.call(1, { kind: 'put', key: 'x', value: '1', via: story.leader() });
-    yield* story.sleep(70);
-    story.call(2, { kind: 'get', key: 'x', via: follower });
-    yield* story.sleep(180);
-    story.heal();
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(readyMs + 990);
+    const [follower = 1] = nemesis.followers();
+    nemesis.hold([nemesis.leader()], [follower]);
+    yield* nemesis.sleep(50);
+    nemesis.call(1, { kind: 'put', key: 'x', value: '1', via: nemesis.leader() });
+    yield* nemesis.sleep(70);
+    nemesis.call(2, { kind: 'get', key: 'x', via: follower });
+    yield* nemesis.sleep(180);
+    nemesis.heal();
   },
 };
 
@@ -335,12 +336,12 @@ const lostClient: EtcdScenario = {
   ...small,
   name: 'lesson-transfer-etcd',
   description:
-    'A client of etcd sends a transfer and is never heard of again; another one reads both accounts.',
+    'An etcd client sends a transfer and disappears. Another client reads both accounts.',
   durationMs: 12_000,
   links: { delayMinNs: 8 * nsPerMs, reorderPer10k: 0 },
-  *nemesis(story) {
-    yield* story.sleep(readyMs + 12);
-    story.partition([story.endpointOfClient(1)], [...story.members, story.endpointOfClient(2)]);
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(readyMs + 12);
+    nemesis.partition([nemesis.endpointOfClient(1)], [...nemesis.members, nemesis.endpointOfClient(2)]);
   },
   *workload(client) {
     const balances = Object.entries({ a: '90', b: '110' });
@@ -366,29 +367,29 @@ const lostClient: EtcdScenario = {
 const deadMember: EtcdScenario = {
   ...small,
   name: 'lesson-death-etcd',
-  description: 'A member of etcd crashes and stays away.',
+  description: 'An etcd member crashes and stays down.',
   machines: { etcd: etcd({ members }) },
   clients: 1,
   durationMs: 15_000,
   *workload() {},
   // The same crash as in recorded-swim-death, which the lesson shows alongside.
-  *nemesis(story) {
-    yield* story.sleep(6773);
-    story.crash(1);
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(6773);
+    nemesis.crash(1);
   },
 };
 
 export const comparingLessons: readonly (EtcdScenario | ModelScenario)[] = [
   {
-    ...oneCut,
+    ...onePartition,
     name: 'lesson-cut-etcd',
-    workload: (client: WorkloadClient) => writesOrLooks(client, etcdStore(client)),
+    workload: (client: WorkloadClient) => writeOrRead(client, etcdStore(client)),
   },
   {
-    ...oneCut,
+    ...onePartition,
     name: 'lesson-cut-redis',
-    machines: nodes(redis(quick)),
-    workload: (client: Client) => writesOrLooks(client, redisStore(client)),
+    machines: nodes(redis(fastFailover)),
+    workload: (client: Client) => writeOrRead(client, redisStore(client)),
   },
   staleRead,
   heldRead,

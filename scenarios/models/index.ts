@@ -1,14 +1,16 @@
-/** Stories of systems that etcd is compared with: their programs run in the same world (docs/tutorials/write-a-protocol.md). */
+/**
+ * The scenarios of the systems that etcd is compared with. They run in the same simulator (see
+ * docs/tutorials/write-a-protocol.md).
+ */
 import type { ModelScenario } from './model_scenario.ts';
-import { multiraftStories } from './multiraft_stories.ts';
-import { redisStories } from './redis_stories.ts';
-import { swimStories } from './swim_stories.ts';
-import { zookeeperStories } from './zookeeper_stories.ts';
+import { multiraftScenarios } from './multiraft_scenarios.ts';
+import { redisScenarios } from './redis_scenarios.ts';
+import { swimScenarios } from './swim_scenarios.ts';
+import { zookeeperScenarios } from './zookeeper_scenarios.ts';
 
-export const systemStories: readonly ModelScenario[] = [
-  // one line for each system
-  ...multiraftStories,
-  ...redisStories,
-  ...swimStories,
-  ...zookeeperStories,
+export const modelScenarios: readonly ModelScenario[] = [
+  ...multiraftScenarios,
+  ...redisScenarios,
+  ...swimScenarios,
+  ...zookeeperScenarios,
 ];

@@ -1,4 +1,4 @@
-/** What the scenarios of the protocol models share. */
+/** Helpers shared by the scenarios of the protocol models. */
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import type { Finding } from '../../sim/run/findings.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
@@ -19,7 +19,7 @@ export type ModelScenario = CompleteScenario<{ readonly nodes: CallbackService }
 export interface ModelDefinition extends Partial<ModelScenario> {
   readonly name: string;
   readonly machines: ModelScenario['machines'];
-  /** Checks, in addition to `check`, that the nodes agree in the end. */
+  /** An additional check that the nodes agree at the end of the run. */
   readonly agreement?: (nodes: readonly NodeState[]) => Finding;
 }
 
@@ -34,7 +34,7 @@ export function nodes(
 /** Fills in the defaults: 3 clients, 20 s and `serialFaults`. */
 export function modelScenario({ agreement, check, ...given }: ModelDefinition): ModelScenario {
   return {
-    description: 'Machines crash, pause and lose each other, disks and links are slow, clocks drift.',
+    description: 'Machines crash, pause and are partitioned, disks and links are slow, and clocks drift.',
     clients: 3,
     durationMs: 20_000,
     nemesis: serialFaults,
@@ -44,7 +44,9 @@ export function modelScenario({ agreement, check, ...given }: ModelDefinition): 
   };
 }
 
-/** One fault at a time, from those that the models handle. Unlike the default nemesis, it never fills a disk. */
+/**
+ * One fault at a time, from those that the models handle. Unlike the default nemesis, it never fills a disk.
+ */
 export function* serialFaults(nemesis: Nemesis): Script {
   const kinds = nemesis.random.shuffle(episodes).slice(0, nemesis.random.between(1, episodes.length));
   for (;;) {
@@ -53,14 +55,14 @@ export function* serialFaults(nemesis: Nemesis): Script {
   }
 }
 
-/** Half of the time the leader. */
+/** Picks the leader half of the time, and otherwise a random member. */
 function victim(nemesis: Nemesis): number {
   const leader = nemesis.leader();
   return leader !== 0 && nemesis.random.chance(1, 2) ? leader : nemesis.random.pick(nemesis.members);
 }
 
-/** Each client is on one side, and reaches no node on the other. */
-function cutInTwo(nemesis: Nemesis, one: readonly number[], two: readonly number[]): void {
+/** Partitions the nodes into two groups, and puts each client on a random side. */
+function partitionInTwo(nemesis: Nemesis, one: readonly number[], two: readonly number[]): void {
   const sides = [[...one], [...two]];
   for (let client = 1; client <= nemesis.clientCount; client++)
     nemesis.random.pick(sides).push(nemesis.endpointOfClient(client));
@@ -78,13 +80,13 @@ const episodes: readonly ((nemesis: Nemesis) => Script)[] = [
   },
   function* isolation(nemesis) {
     const alone = victim(nemesis);
-    cutInTwo(nemesis, [alone], nemesis.others(alone));
+    partitionInTwo(nemesis, [alone], nemesis.others(alone));
     yield* nemesis.sleepBetween(100, 4000);
     nemesis.heal();
   },
   function* split(nemesis) {
     const [one = [], two = []] = nemesis.split();
-    cutInTwo(nemesis, one, two);
+    partitionInTwo(nemesis, one, two);
     yield* nemesis.sleepBetween(100, 4000);
     nemesis.heal();
   },

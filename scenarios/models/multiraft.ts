@@ -1,17 +1,20 @@
 /**
- * Many raft groups, as TiKV and CockroachDB have them. The keys are cut into ranges; each range is a raft group (core/raft, as it is) with replicas
- * on three of the stores, and is named by its first key.
+ * Multi-raft, as in TiKV and CockroachDB. The key space is divided into ranges, each named by its first key.
+ * A range is a Raft group (the unmodified core/raft) with replicas on three stores.
  *
  *                 n1       n2       n3       n4       n5
  *     "" .. "k"   leader   replica  replica
- *     "k" .. "t"           replica  leader   replica  learner    <- on its way from n2 to n5
+ *     "k" .. "t"           replica  leader   replica  learner    <- moving from n2 to n5
  *     "t" ..      replica                    replica  leader
  *
- * A split goes through the range's own log: every replica cuts its state at the same entry, and the new group begins on the spot. A replica moves
- * in two changes: the new store learns, and when it has caught up it takes the old one's place (joint consensus).
+ * A split goes through the range's log, so every replica splits its state at the same entry and starts the
+ * new group locally. Moving a replica takes two membership changes: the new store joins as a learner, and
+ * replaces the old one through joint consensus once it has caught up.
  *
- * All groups of a store work in common rounds: one line in its log, one sync, one message to each other store. Nothing is promised or applied before
- * that sync. What must never happen: a key in two ranges or in none, or two replicas that differ behind the same entry.
+ * A store processes all its groups in rounds. Each round writes one log line, syncs once, and batches its
+ * messages per store. Nothing is acknowledged or applied before that sync.
+ *
+ * Invariants: every key is in exactly one range, and replicas that have applied the same entries are equal.
  */
 import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import type { NodeId } from '../../core/base/ids.ts';
@@ -45,16 +48,16 @@ import {
 const tickMs = 100;
 const electionTicks = 10;
 const replicasPerRange = 3;
-/** Who lacks more entries than these gets a snapshot. */
+/** A follower that lags by more entries than this gets a snapshot. */
 const keptEntries = 50;
 
-/** What the placement driver asks of a range's leader. */
-export type Order =
+/** An instruction from the placement driver to a range's leader. */
+export type PlacementCommand =
   | { readonly op: 'split'; readonly key: string }
   | { readonly op: 'move'; readonly key: string; readonly from: number; readonly to: number };
 
-/** What a store tells the placement driver of a range that it leads. */
-export interface Report {
+/** A leader's report on its range, for the placement driver. */
+export interface RangeReport {
   readonly start: string;
   readonly leader: number;
   readonly keys: number;
@@ -63,10 +66,10 @@ export interface Report {
   readonly learners: readonly number[];
 }
 
-type Proposal = Command | Extract<Order, { op: 'split' }>;
+type Proposal = Command | Extract<PlacementCommand, { op: 'split' }>;
 
-/** What a round keeps of one range, as JSON can hold it. */
-interface Saved {
+/** What one round persists for one range, in JSON-compatible form. */
+interface RangeUpdate {
   readonly start: string;
   readonly snapshot: { readonly metadata: SnapshotMetadata; readonly data: ByteString } | null;
   readonly hardState: HardState | null;
@@ -83,14 +86,14 @@ export interface Batch {
 const encoded = (value: unknown): ByteString => fromText(JSON.stringify(value));
 const decoded = (bytes: Uint8Array): unknown => JSON.parse(toText(fromBytes(bytes)));
 
-/** A range's log in memory, and the state that it has led to. */
+/** A range's in-memory log and its applied state. */
 class RangeLog extends MemoryStorage {
-  /** Null: this store has only heard of the range, and waits for a snapshot. */
+  /** Null while this store has received messages for the range, but no snapshot yet. */
   range: Range | null = null;
   applied = 0;
   confState: ConfState = emptyConfState;
 
-  take({ snapshot, hardState, entries }: Saved): this {
+  take({ snapshot, hardState, entries }: RangeUpdate): this {
     if (snapshot !== null) {
       const { metadata } = snapshot;
       const data = toBytes(snapshot.data);
@@ -104,7 +107,7 @@ class RangeLog extends MemoryStorage {
     return this;
   }
 
-  /** Made when a follower needs one. */
+  /** Builds a snapshot on demand, when a follower needs one. */
   override snapshot(): Snapshot {
     const { applied: index, confState } = this;
     return {
@@ -118,19 +121,22 @@ export interface Replica {
   readonly start: string;
   readonly log: RangeLog;
   readonly node: RawNode;
-  /** Clients, by the index of what was proposed for them. An entry of another term there is not theirs. */
-  readonly waiting: Map<number, { readonly term: number; readonly answer: (reply: Reply) => void }>;
+  /**
+   * Pending client requests by log index. If the entry applied at that index has another term, the proposal
+   * was lost.
+   */
+  readonly waiting: Map<number, { readonly term: number; readonly respond: (reply: Reply) => void }>;
 }
 
 export class Store implements Program {
   readonly replicas = new Map<string, Replica>();
   private readonly machine: Machine;
   private readonly entryMs: number;
-  /** Ranges that have begun since the last round. */
-  private unsaved: Saved[] = [];
+  /** Ranges created since the last round. */
+  private unsaved: RangeUpdate[] = [];
   private isInRound = true;
 
-  /** `entryMs`: the work that each entry is for a store. It is what bounds a store's capacity. */
+  /** `entryMs` is the time that the store spends on each entry, which limits its throughput. */
   constructor(machine: Machine, entryMs = 0) {
     this.machine = machine;
     this.entryMs = entryMs;
@@ -139,8 +145,8 @@ export class Store implements Program {
       logs.set(saved.start, (logs.get(saved.start) ?? new RangeLog()).take(saved));
     for (const [start, log] of logs) this.open(start, log);
     const voters = machine.members.slice(0, replicasPerRange) as NodeId[];
-    this.found({ start: '', end: null, clock: 0, cells: {} }, voters);
-    // What was read may be in the page cache only.
+    this.createReplica({ start: '', end: null, clock: 0, cells: {} }, voters);
+    // Sync first, because the data just read may exist only in the page cache.
     this.save([], () => {
       this.isInRound = false;
       this.tick();
@@ -165,8 +171,11 @@ export class Store implements Program {
     return replica;
   }
 
-  /** A group begins behind an entry 1 that all its voters have. One that this store knows already keeps what it has promised. */
-  private found(range: Range, voters: readonly NodeId[]): Replica | null {
+  /**
+   * Creates a local replica of a new group, whose voters all start from a snapshot at index 1. Returns null
+   * if this store is not a voter, or already has a replica, whose votes and entries must be kept.
+   */
+  private createReplica(range: Range, voters: readonly NodeId[]): Replica | null {
     const { start } = range;
     if (this.replicas.has(start) || !voters.includes(this.machine.number as NodeId)) return null;
     const metadata = { index: 1, term: 1, confState: { ...emptyConfState, voters } };
@@ -185,12 +194,15 @@ export class Store implements Program {
     this.machine.after(tickMs, () => this.tick());
   }
 
-  /** Its lane has one role: the one in the first range, which gives out the timestamps. */
+  /**
+   * Reports the store's status to the viewer. It shows one role per machine, so use the role in the first
+   * range, which issues timestamps.
+   */
   private show(): void {
     const { role = 'follower', term: epoch = 0, leader = 0 } = this.replicas.get('')?.node ?? {};
     const names = this.led().map(({ start }) => `"${start}"`);
     const words = `leads ${names.length === 0 ? 'no range' : `the ranges from ${names.join(', ')}`}`;
-    this.machine.show({ role: role === 'preCandidate' ? 'follower' : role, epoch, leader, words });
+    this.machine.show({ role: role === 'preCandidate' ? 'follower' : role, epoch, leader, description: words });
   }
 
   led(): Replica[] {
@@ -203,19 +215,22 @@ export class Store implements Program {
     this.round();
   }
 
-  onRequest(request: Command | Order | 'report', answer: (response: unknown) => void): void {
-    if (request === 'report') return answer(this.led().map(reportOf));
+  onRequest(request: Command | PlacementCommand | 'report', respond: (response: unknown) => void): void {
+    if (request === 'report') return respond(this.led().map(reportOf));
     const replica = this.replicaOf(request.key);
-    if (replica === null || replica.node.leader === 0) return answer(refused);
+    if (replica === null || replica.node.leader === 0) return respond(refused);
     const { start, node, waiting } = replica;
-    if (node.role !== 'leader') return answer({ start, leader: node.leader } satisfies Reply);
-    if (request.op === 'move') answer(move(node, request.from as NodeId, request.to as NodeId));
-    else if (node.propose(toBytes(encoded(request))) !== null) answer(refused);
-    else waiting.set(node.lastIndex, { term: node.term, answer });
+    if (node.role !== 'leader') return respond({ start, leader: node.leader } satisfies Reply);
+    if (request.op === 'move') respond(move(node, request.from as NodeId, request.to as NodeId));
+    else if (node.propose(toBytes(encoded(request))) !== null) respond(refused);
+    else waiting.set(node.lastIndex, { term: node.term, respond });
     this.round();
   }
 
-  /** A replica that lags may still hold keys that were split off: the range that begins last knows best. */
+  /**
+   * A lagging replica may still claim keys that were split off, so prefer the matching range with the highest
+   * start key.
+   */
   private replicaOf(key: string): Replica | null {
     let found: Replica | null = null;
     for (const replica of this.replicas.values()) {
@@ -257,8 +272,8 @@ export class Store implements Program {
     else this.save(changed, finish);
   }
 
-  /** After a sync that failed nobody knows what the disk holds: no further round begins. */
-  private save(changed: readonly Saved[], then: () => void): void {
+  /** After a failed sync the disk's contents are unknown, so no further round starts. */
+  private save(changed: readonly RangeUpdate[], then: () => void): void {
     const { disk, after } = this.machine;
     const workMs = changed.reduce((sum, { entries }) => sum + entries.length * this.entryMs, 0);
     disk.append('log', `\n${JSON.stringify([...this.unsaved, ...changed])}\n`);
@@ -275,7 +290,7 @@ export class Store implements Program {
       if (first !== undefined)
         this.machine.send(to, { type: messageTypeName(first[1].type), parts } satisfies Batch);
     }
-    // If it is lost, the follower refuses the next append and gets another.
+    // Report success at once. If the snapshot is lost, the follower rejects the next append and gets another.
     for (const [start, { type, to }] of all)
       if (type === MessageType.snap) this.replicas.get(start)?.node.reportSnapshot(to, 'finish');
   }
@@ -289,25 +304,28 @@ export class Store implements Program {
     if (entry.type !== EntryType.normal) log.confState = node.applyConfChange(confChangeOf(entry));
     else if (entry.data.length > 0) {
       const outcome = this.outcomeOf(replica, decoded(entry.data) as Proposal);
-      if (client?.term === entry.term) client.answer({ start, leader: node.leader, ...outcome });
+      if (client?.term === entry.term) client.respond({ start, leader: node.leader, ...outcome });
     }
   }
 
   private outcomeOf({ log, node }: Replica, proposal: Proposal): Pick<Reply, 'result'> {
     const range = log.range as Range;
-    // A split may have come between its proposal and now.
+    // A split may have been applied since this entry was proposed.
     if (!contains(range, proposal.key)) return {};
     if (proposal.op !== 'split') return { result: applyCommand(range, proposal) };
     const { voters, learners, votersOutgoing } = log.confState;
     if (proposal.key === range.start || learners.length + votersOutgoing.length > 0) return {};
-    const born = this.found(splitOff(range, proposal.key), voters);
-    // By then the others have split, too; and nobody waits for an election timeout.
-    if (node.role === 'leader') this.machine.after(tickMs / 5, () => born?.node.campaign());
+    const created = this.createReplica(splitOff(range, proposal.key), voters);
+    // Campaign shortly, once the other replicas have split too, instead of waiting for an election timeout.
+    if (node.role === 'leader') this.machine.after(tickMs / 5, () => created?.node.campaign());
     return { result: {} };
   }
 }
 
-/** The next step of a move, in words. Raft voids a change while another is under way. */
+/**
+ * Takes the next step of a replica move and returns a status string. Raft ignores a membership change while
+ * another is pending.
+ */
 function move(node: RawNode, from: NodeId, to: NodeId): string {
   const { config, progress, commitIndex } = node.status();
   if (config.outgoing.length > 0 || !config.voters.includes(from) || config.voters.includes(to))
@@ -330,7 +348,7 @@ function move(node: RawNode, from: NodeId, to: NodeId): string {
   return 'moved';
 }
 
-function reportOf({ start, log, node }: Replica): Report {
+function reportOf({ start, log, node }: Replica): RangeReport {
   const keys = keysOf(log.range as Range);
   const { voters, learners } = log.confState;
   return {
@@ -343,8 +361,8 @@ function reportOf({ start, log, node }: Replica): Report {
   };
 }
 
-/** Null: nothing to keep. */
-function savedOf(start: string, { snapshot, hardState, entries }: Ready): Saved | null {
+/** Returns null if the Ready has nothing to persist. */
+function savedOf(start: string, { snapshot, hardState, entries }: Ready): RangeUpdate | null {
   if (snapshot === null && hardState === null && entries.length === 0) return null;
   return {
     start,
@@ -354,10 +372,13 @@ function savedOf(start: string, { snapshot, hardState, entries }: Ready): Saved 
   };
 }
 
-/** A line that a power loss has torn is a round that never ended: nothing rests on it. */
-function roundIn(line: string): readonly Saved[] {
+/**
+ * Parses one log line. A line torn by a power loss is an unfinished round that nothing depends on, so it is
+ * skipped.
+ */
+function roundIn(line: string): readonly RangeUpdate[] {
   try {
-    return line.startsWith('[{"start"') ? (JSON.parse(line) as Saved[]) : [];
+    return line.startsWith('[{"start"') ? (JSON.parse(line) as RangeUpdate[]) : [];
   } catch {
     return [];
   }

@@ -1,16 +1,19 @@
 /**
- * Transactions across ranges, as TiKV has them from Percolator (Peng and Dabek 2010): what a range keeps of each key, and what a client does.
+ * Cross-range transactions as in TiKV, based on Percolator (Peng and Dabek 2010). This file has both the
+ * per-key state in a range and the client side.
  *
- * The client is the coordinator. It reads as of one timestamp, locks each key with its new value, and commits the first of them, the primary. That
- * one entry in one range's log is the decision; whoever meets a lock on another key asks there.
+ * The client is the coordinator. It reads at one timestamp, locks each key with its new value, and then
+ * commits the first key, the primary. That single log entry decides the transaction. A client that finds a
+ * lock on another key checks the primary.
  *
  *                    a (primary)                  b
  *     prewrite       lock of 7: 90                lock of 7: 110, see a
- *     commit at 9    record of 7: 90 from 9 on    lock of 7: 110, see a      <- the client dies
+ *     commit at 9    record of 7: 90 from 9 on    lock of 7: 110, see a      <- the client crashes
  *     a reader of b  finds the record             record of 7: 110 from 9 on
  *
- * Had it died a line earlier, the reader would have waited, and then written "record of 7: rolled back" at a. The first record stays for good, so
- * nobody can commit what another has rolled back. Every command may be done twice, so a client asks until it is answered.
+ * If the client had crashed one line earlier, the reader would have waited and then written "record of 7:
+ * rolled back" at a. The first record is final, so a rolled-back transaction can never commit. Every command
+ * is safe to repeat, so clients retry until they get a response.
  */
 import { compareStrings } from '../../core/base/bytes.ts';
 import type { Client } from '../../sim/run/clients.ts';
@@ -20,21 +23,21 @@ import type { Script } from '../../sim/world/script.ts';
 
 export type Value = number | readonly number[];
 
-/** Without a value: the key was only read, and must not change until the commit. */
+/** A lock without a value marks a key that was only read and must not change before the commit. */
 interface Lock {
   readonly startTs: number;
   readonly primary: string;
   readonly value?: Value | undefined;
 }
 
-/** How a transaction ended at one key. */
+/** The outcome of a transaction for one key. */
 interface TransactionRecord {
   readonly startTs: number;
   readonly commitTs: number;
   readonly value?: Value | undefined;
 }
 
-/** As a `commitTs`. */
+/** The `commitTs` of a rolled-back transaction. */
 const rolledBack = 0;
 
 interface Cell {
@@ -42,18 +45,18 @@ interface Cell {
   readonly records: TransactionRecord[];
 }
 
-/** The keys [start, end); null: to the last. */
+/** The keys in [start, end). A null `end` is unbounded. */
 export interface Range {
   readonly start: string;
   end: string | null;
-  /** The last timestamp given out; only the first range is asked for them. */
+  /** The last timestamp issued. Only the first range issues timestamps. */
   clock: number;
   cells: Record<string, Cell>;
 }
 
 export type Command = { readonly key: string } & (
   | { readonly op: 'timestamp' }
-  /** Outside of any transaction, for keys that none touches: TiKV's raw API. */
+  /** A non-transactional write, as in TiKV's raw API. Use it only for keys that no transaction touches. */
   | { readonly op: 'put'; readonly value: Value }
   | { readonly op: 'get'; readonly startTs: number }
   | ({ readonly op: 'prewrite' } & Lock)
@@ -64,12 +67,15 @@ export type Command = { readonly key: string } & (
 interface Result {
   readonly ts?: number;
   readonly value?: Value | undefined;
-  /** Somebody else's, which is in the way. */
+  /** Another transaction's lock that blocks this command. */
   readonly lock?: Lock;
   readonly conflict?: true;
 }
 
-/** Which range a store holds the key to be in, and who leads it. Without a result nothing was done: ask there. */
+/**
+ * The key's range and its leader, as far as the store knows. Without `result`, the command was not executed:
+ * retry at `leader`.
+ */
 export interface Reply {
   readonly start: string;
   readonly leader: number;
@@ -84,7 +90,7 @@ export function keysOf({ cells }: Range): string[] {
   return Object.keys(cells).sort(compareStrings);
 }
 
-/** Takes the keys from `start` on out of the range, with their locks. */
+/** Moves the keys from `start` on, with their locks, into a new range. */
 export function splitOff(range: Range, start: string): Range {
   const { end } = range;
   const cells = Object.entries(range.cells);
@@ -108,7 +114,7 @@ export function applyCommand(range: Range, command: Command): Result {
 }
 
 function read({ lock, records }: Cell, ts: number): Result {
-  // Who began earlier may have a commit timestamp below this one already.
+  // A transaction that started earlier may already have a commit timestamp below `ts`.
   if (lock !== null && lock.startTs < ts) return { lock };
   return { value: records.findLast(({ commitTs, value }) => commitTs <= ts && value !== undefined)?.value };
 }
@@ -120,7 +126,10 @@ function prewrite(cell: Cell, { startTs, primary, value }: Lock): Result {
   return {};
 }
 
-/** Without its lock a transaction can only be rolled back: the record keeps out a prewrite that is still on its way. */
+/**
+ * Commits or rolls back one key. Without its lock the transaction can only roll back, and the record blocks a
+ * prewrite that is still in flight.
+ */
 function endAt(cell: Cell, { startTs, commitTs }: TransactionRecord): Result {
   const own = cell.lock?.startTs === startTs ? cell.lock : null;
   const ts = own === null ? rolledBack : commitTs;
@@ -131,30 +140,33 @@ function endAt(cell: Cell, { startTs, commitTs }: TransactionRecord): Result {
 
 // --- in a client
 
-const askMs = 700;
+const requestTimeoutMs = 700;
 const pauseMs = 30;
-/** A lock whose transaction is not decided after so many pauses counts as left behind. */
+/** A lock counts as abandoned if its transaction is still undecided after this many pauses. */
 const lockPausesMax = 10;
 
-/** Finds the leader of a key's range. What it remembers may be old: every reply mends it. */
+/**
+ * Sends commands to the leader of a key's range. Its cache of leaders may be stale, and every reply updates
+ * it.
+ */
 export class Router {
   private readonly client: Client;
-  /** By the range's first key. */
+  /** Leaders by the range's first key. */
   private readonly leaders = new Map<string, number>();
 
   constructor(client: Client) {
     this.client = client;
   }
 
-  *ask(command: Command): Script<Result> {
+  *request(command: Command): Script<Result> {
     const { client, leaders } = this;
     let start = '';
     for (const known of leaders.keys()) if (known <= command.key && known > start) start = known;
     for (let tries = 1, leader = leaders.get(start) ?? 0; ; tries++) {
-      // Replicas that have been moved away may point at each other.
+      // Try a random store periodically, because removed replicas may redirect to each other.
       const store = leader === 0 || tries % 4 === 0 ? client.random.pick(client.members) : leader;
-      const answer = yield* client.ask(store, command, { timeoutMs: askMs, judged: false });
-      const reply = answer.status === 'ok' ? (answer.answer as Reply) : null;
+      const outcome = yield* client.request(store, command, { timeoutMs: requestTimeoutMs, inHistory: false });
+      const reply = outcome.status === 'ok' ? (outcome.response as Reply) : null;
       leader = reply?.leader ?? 0;
       if (reply !== null) leaders.set(reply.start, leader);
       if (reply?.result !== undefined) return reply.result;
@@ -163,7 +175,7 @@ export class Router {
   }
 }
 
-/** `serializable`: what was read is locked like what is written, as by SELECT FOR UPDATE. */
+/** `serializable` also locks the keys that were read, like SELECT FOR UPDATE. */
 export type Isolation = 'snapshot' | 'serializable';
 
 export class Transaction {
@@ -185,25 +197,25 @@ export class Transaction {
 
   *get(key: string): Script<Value | undefined> {
     this.reads.add(key);
-    return this.writes.get(key) ?? (yield* this.pastLocks({ op: 'get', key, startTs: this.startTs })).value;
+    return this.writes.get(key) ?? (yield* this.requestResolvingLocks({ op: 'get', key, startTs: this.startTs })).value;
   }
 
   set(key: string, value: Value): void {
     this.writes.set(key, value);
   }
 
-  /** False: it was rolled back. */
+  /** Returns false if the transaction was rolled back. */
   *commit(isolation: Isolation): Script<boolean> {
     const { router, startTs, reads, writes } = this;
     if (writes.size === 0) return true;
-    // All lock in one order, so nobody waits in a circle.
+    // Lock keys in sorted order to avoid deadlock.
     const keys = [...new Set([...writes.keys(), ...(isolation === 'serializable' ? reads : [])])].sort(
       compareStrings,
     );
     const [primary = ''] = keys;
     const locked: string[] = [];
     for (const key of keys) {
-      const { conflict } = yield* this.pastLocks({
+      const { conflict } = yield* this.requestResolvingLocks({
         op: 'prewrite',
         key,
         startTs,
@@ -214,39 +226,42 @@ export class Transaction {
       locked.push(key);
     }
     const wanted = locked.length === keys.length ? yield* timestamp(router) : rolledBack;
-    const { ts: commitTs = rolledBack } = yield* router.ask({
+    const { ts: commitTs = rolledBack } = yield* router.request({
       op: 'end',
       key: primary,
       startTs,
       commitTs: wanted,
     });
-    for (const key of locked.slice(1)) yield* router.ask({ op: 'end', key, startTs, commitTs });
+    for (const key of locked.slice(1)) yield* router.request({ op: 'end', key, startTs, commitTs });
     return commitTs !== rolledBack;
   }
 
-  private *pastLocks(command: Command): Script<Result> {
+  private *requestResolvingLocks(command: Command): Script<Result> {
     for (;;) {
-      const result = yield* this.router.ask(command);
+      const result = yield* this.router.request(command);
       if (result.lock === undefined) return result;
       const { startTs } = result.lock;
-      const commitTs = yield* this.fateOf(result.lock);
-      yield* this.router.ask({ op: 'end', key: command.key, startTs, commitTs });
+      const commitTs = yield* this.resolveTransaction(result.lock);
+      yield* this.router.request({ op: 'end', key: command.key, startTs, commitTs });
     }
   }
 
-  /** The commit timestamp of somebody else's transaction. One that takes too long is rolled back, unless it is quicker still. */
-  private *fateOf({ primary: key, startTs }: Lock): Script<number> {
+  /**
+   * Returns the commit timestamp of another client's transaction. After a timeout, rolls it back unless it
+   * commits first.
+   */
+  private *resolveTransaction({ primary: key, startTs }: Lock): Script<number> {
     const { client, router } = this;
     for (let pauses = 0; pauses < lockPausesMax; pauses++) {
-      const { ts } = yield* router.ask({ op: 'status', key, startTs });
+      const { ts } = yield* router.request({ op: 'status', key, startTs });
       if (ts !== undefined) return ts;
       yield* client.sleep(pauseMs);
     }
     client.note('gave-up-on', startTs);
-    return (yield* router.ask({ op: 'end', key, startTs, commitTs: rolledBack })).ts ?? rolledBack;
+    return (yield* router.request({ op: 'end', key, startTs, commitTs: rolledBack })).ts ?? rolledBack;
   }
 }
 
 function* timestamp(router: Router): Script<number> {
-  return (yield* router.ask({ op: 'timestamp', key: '' })).ts as number;
+  return (yield* router.request({ op: 'timestamp', key: '' })).ts as number;
 }

@@ -1,42 +1,52 @@
 /**
- * One primary and its replicas, as Redis has them. Every machine runs a server (this chapter) and, beside it, a sentinel that replaces a primary
- * which no longer answers (redis_sentinel.ts).
+ * Redis replication with one primary. Every machine runs a server (this module) and a sentinel
+ * (redis_sentinel.ts), which replaces an unresponsive primary.
  *
- *     client     set x 1 -> primary          the primary answers at once,
- *     primary    stream  -> every replica    and only then do the others hear of it
- *     replica    ack 412 -> primary          each second: how far it got
+ *     client     set x 1 -> primary          the primary responds at once
+ *     primary    stream  -> every replica    replication is asynchronous
+ *     replica    ack 412 -> primary          every second: the replica's offset
  *
- * The commands that a primary carries out are one long text, its *stream*; positions in it are *offsets*, and the newest part is kept (the
- * *backlog*). Who was away goes on from its offset (partial resync) if it had the same stream and the backlog reaches back to there:
+ * The commands that a primary executes form its replication *stream*. A position in it is an *offset*, and
+ * the latest part is kept as the *backlog*. A replica that reconnects continues from its offset (partial
+ * resync) if it has the same stream and the backlog reaches back that far:
  *
- *     n1 leads     stream a  |------------------|-----|  412     n1 was cut off and went on to 412; n2 took over at 380
- *     n2 leads     stream b  |------------------|-------->       "b, and before 380 it was called a"
- *     n3 has a up to 371: it gets the rest. n1 has a up to 412: nobody knows that end, so it gets a whole copy, and 380 to 412 are gone.
+ *     n1 leads   stream a  |-----------|-----|  412   n1 was partitioned and continued to 412
+ *     n2 leads   stream b  |-----------|------->      n2 took over at 380: b equals a up to there
+ *     n3 has a up to 371: it gets a partial resync.
+ *     n1 has a up to 412: it needs a full resync, and 380 to 412 are lost.
  *
- * What is promised: the replicas come to hold what their primary holds, and a restart brings back what the append-only file had synced. That an
- * acknowledged write outlives a failover is not promised, with no setting (redis.io: replication, sentinel, persistence, WAIT).
- * Left out: connections (links here keep their order, and who notices a gap asks for the rest), rewriting a long file, replicas of replicas.
+ * Guaranteed: replicas converge to their primary, and a restart recovers what was synced to the append-only
+ * file. Not guaranteed under any setting: that an acknowledged write survives a failover (redis.io:
+ * replication, sentinel, persistence, WAIT).
+ *
+ * Not modelled: connections (links are ordered, and a replica that detects a gap requests a resync),
+ * background rewrites of the append-only file, and chained replicas.
  */
 import type { Files } from '../../sim/runtimes/callback/files.ts';
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';
 import { refused } from '../../sim/run/clients.ts';
 
 export interface RedisSettings {
-  /** When the append-only file is synced. `no`: whenever the operating system does it, here every 30 s. */
+  /** When the append-only file is synced. `no` leaves it to the operating system, modelled as every 30 s. */
   readonly appendfsync: 'always' | 'everysec' | 'no';
-  /** A primary that heard from fewer replicas within the lag refuses writes. */
+  /**
+   * The primary rejects writes if fewer replicas than this have acknowledged within `minReplicasMaxLagMs`.
+   */
   readonly minReplicasToWrite: number;
   readonly minReplicasMaxLagMs: number;
-  /** How much of its newest commands a server keeps. */
+  /** The size of the replication backlog, in characters. */
   readonly backlogChars: number;
-  /** A sentinel thinks that a primary is down which gave no good answer for so long. */
+  /** A sentinel considers the primary down after this long without a valid response. */
   readonly downAfterMs: number;
-  /** So many sentinels must think so; a majority must then agree on who replaces it. 0: a majority. */
+  /**
+   * How many sentinels must consider the primary down; 0 means a majority. The failover itself always needs a
+   * majority.
+   */
   readonly quorum: number;
   readonly failoverTimeoutMs: number;
 }
 
-/** What clients ask; `wait` is for the client's own last write on this server. */
+/** A client command. `wait` refers to the client's last write on this server. */
 export type Command =
   | readonly ['set', key: string, value: string]
   | readonly ['get', key: string]
@@ -44,12 +54,12 @@ export type Command =
   | readonly ['wait', replicas: number, timeoutMs: number]
   | readonly ['sentinel', 'primary'];
 
-/** The commands that a server carried out, or got from its primary. */
+/** The replication stream: the commands that a server executed or received from its primary. */
 class Stream {
   id: string;
-  /** The offset up to which it has them. */
+  /** The offset of the end of the stream. */
   end: number;
-  /** What the stream was called before a failover, and up to where that is the same text. */
+  /** The stream's id before the last failover, and the offset up to which the two streams are equal. */
   private older = { id: '', end: -1 };
   private backlog = '';
   private readonly backlogChars: number;
@@ -65,13 +75,13 @@ class Stream {
     this.backlog = (this.backlog + text).slice(-this.backlogChars);
   }
 
-  /** From here on it may differ from what others have under the old name. */
+  /** Starts a new id, because from here on the stream may diverge from other copies of the old one. */
   rename(id: string): void {
     this.older = { id: this.id, end: this.end };
     this.id = id;
   }
 
-  /** What somebody lacks who has stream `id` up to `offset`; null: only a whole copy helps. */
+  /** Returns what a replica with stream `id` up to `offset` is missing, or null if it needs a full resync. */
   after(id: string, offset: number): string | null {
     const isSame =
       (id === this.id && offset <= this.end) || (id === this.older.id && offset <= this.older.end);
@@ -81,11 +91,11 @@ class Stream {
 }
 
 type ServerMessage =
-  /** A replica begins, or has noticed a gap. */
+  /** Sent when a replica starts following or detects a gap. */
   | { readonly type: 'psync'; readonly id: string; readonly offset: number }
-  /** Also without text, each second, so that a gap at the end is noticed. */
+  /** Also sent empty every second, so that replicas detect a gap at the end. */
   | { readonly type: 'stream'; readonly id: string; readonly from: number; readonly text: string }
-  /** The answer to `psync` if the rest is enough: the stream that was called `was` is now called `id`. */
+  /** The response to `psync` for a partial resync. The stream `was` now has the id `id`. */
   | {
       readonly type: 'continue';
       readonly was: string;
@@ -101,19 +111,19 @@ type ServerMessage =
     }
   | { readonly type: 'getack' }
   | { readonly type: 'ack'; readonly id: string; readonly offset: number }
-  /** A sentinel's order; 0: be a primary. */
+  /** A sentinel's command to follow `primary`. 0 means become the primary. */
   | { readonly type: 'replicaof'; readonly primary: number; readonly epoch: number };
 
-/** What a primary knows of a replica. */
+/** The primary's view of a replica. */
 interface Replica {
   offset: number;
-  heardMs: number;
+  lastAckMs: number;
 }
 
-interface Waiting {
+interface PendingWait {
   readonly offset: number;
   readonly replicas: number;
-  readonly answer: (confirmed: number) => void;
+  readonly respond: (confirmed: number) => void;
 }
 
 const appendOnlyFile = 'appendonly.aof';
@@ -122,17 +132,20 @@ const syncEveryMs = { always: 1000, everysec: 1000, no: 30_000 };
 
 export class Server {
   readonly values = new Map<string, string>();
-  /** Whose replica it is; 0: a primary. */
+  /** The primary that this server replicates, or 0 if it is a primary. */
   primary: number;
   stream: Stream;
-  /** Of the failover that gave it its role. Redis's servers don't know it; the timeline shows it. */
+  /**
+   * The epoch of the failover that assigned this role. Real Redis servers do not track it; it is kept for the
+   * viewer.
+   */
   private epoch: number;
   private readonly machine: Machine;
   private readonly settings: RedisSettings;
   private readonly replicas = new Map<number, Replica>();
-  /** By client: the offset of its last write. */
+  /** The offset of each client's last write. */
   private readonly lastWrites = new Map<number, number>();
-  private waiting: Waiting[] = [];
+  private waiting: PendingWait[] = [];
   private file = appendOnlyFile;
   private copies = 0;
   private isSynced = true;
@@ -142,8 +155,9 @@ export class Server {
     this.machine = machine;
     this.settings = settings;
     const first = { primary: machine.number === 1 ? 0 : 1, epoch: 0 };
-    ({ primary: this.primary, epoch: this.epoch } = loaded(machine.disk, 'redis.conf', first));
-    // The file doesn't tell which stream its commands were: after a restart a server has a new one, and as a replica it needs a whole copy.
+    ({ primary: this.primary, epoch: this.epoch } = loadSettings(machine.disk, 'redis.conf', first));
+    // The file does not record the stream id. A restarted server starts a new stream, so as a replica it
+    // needs a full resync.
     this.stream = new Stream(this.newId(), 0, settings.backlogChars);
     this.load();
     this.show();
@@ -169,55 +183,58 @@ export class Server {
 
   // --- clients
 
-  ask(command: Command, answer: (response: unknown) => void, client: number): void {
+  handleCommand(command: Command, respond: (response: unknown) => void, client: number): void {
     const [name] = command;
-    if (name === 'set') this.set(command, answer, client);
-    else if (name === 'get') answer(this.values.get(command[1]) ?? null);
-    else if (name === 'keys') answer([...this.values.keys()].filter((key) => key.startsWith(command[1])));
-    else if (name === 'wait') this.wait(command[1], command[2], answer, client);
+    if (name === 'set') this.set(command, respond, client);
+    else if (name === 'get') respond(this.values.get(command[1]) ?? null);
+    else if (name === 'keys') respond([...this.values.keys()].filter((key) => key.startsWith(command[1])));
+    else if (name === 'wait') this.wait(command[1], command[2], respond, client);
   }
 
-  private set(command: Command, answer: (response: unknown) => void, client: number): void {
+  private set(command: Command, respond: (response: unknown) => void, client: number): void {
     if (this.primary !== 0 || !this.diskWorks || this.lacksReplicas()) {
-      answer(refused);
+      respond(refused);
       return;
     }
     const text = `${JSON.stringify(command)}\n`;
-    this.carryOut(text);
+    this.execute(text);
     for (const replica of this.replicas.keys()) this.feed(replica, text);
     this.lastWrites.set(client, this.stream.end);
-    if (this.settings.appendfsync === 'always') this.sync(() => answer('OK'));
-    else answer('OK');
+    if (this.settings.appendfsync === 'always') this.sync(() => respond('OK'));
+    else respond('OK');
   }
 
   private lacksReplicas(): boolean {
     const { minReplicasToWrite, minReplicasMaxLagMs } = this.settings;
     const since = this.machine.nowMs() - minReplicasMaxLagMs;
-    return [...this.replicas.values()].filter(({ heardMs }) => heardMs >= since).length < minReplicasToWrite;
+    return [...this.replicas.values()].filter(({ lastAckMs }) => lastAckMs >= since).length < minReplicasToWrite;
   }
 
-  /** Answers how many replicas have the client's last write, once they are enough or the time is up. It undoes nothing. */
+  /**
+   * Responds with the number of replicas that have the client's last write, once there are enough or on
+   * timeout. It never undoes the write.
+   */
   private wait(
     replicas: number,
     timeoutMs: number,
-    answer: (response: unknown) => void,
+    respond: (response: unknown) => void,
     client: number,
   ): void {
     const offset = this.lastWrites.get(client);
     if (offset === undefined) {
-      // The connection on which it wrote has ended.
-      answer(refused);
+      // The connection that made the write is gone.
+      respond(refused);
       return;
     }
-    const waiting = { offset, replicas, answer };
+    const waiting = { offset, replicas, respond };
     this.waiting.push(waiting);
-    this.answerWaiting();
+    this.resolveWaits();
     if (!this.waiting.includes(waiting)) return;
     for (const replica of this.replicas.keys()) this.machine.send(replica, { type: 'getack' });
     this.machine.after(timeoutMs, () => {
       if (!this.waiting.includes(waiting)) return;
       this.waiting = this.waiting.filter((each) => each !== waiting);
-      answer(this.confirmed(offset));
+      respond(this.confirmed(offset));
     });
   }
 
@@ -225,51 +242,51 @@ export class Server {
     return [...this.replicas.values()].filter((replica) => replica.offset >= offset).length;
   }
 
-  private answerWaiting(): void {
-    this.waiting = this.waiting.filter(({ offset, replicas, answer }) => {
+  private resolveWaits(): void {
+    this.waiting = this.waiting.filter(({ offset, replicas, respond }) => {
       const confirmed = this.confirmed(offset);
-      if (confirmed >= replicas) answer(confirmed);
+      if (confirmed >= replicas) respond(confirmed);
       return confirmed < replicas;
     });
   }
 
   // --- replication
 
-  hear(message: ServerMessage, from: number): void {
+  handleMessage(message: ServerMessage, from: number): void {
     if (message.type === 'replicaof') this.follow(message.primary, message.epoch);
     else if (this.primary === 0) {
       if (message.type === 'psync') this.resync(from, message.id, message.offset);
       else if (message.type === 'ack') this.onAck(from, message.id, message.offset);
-    } else if (from === this.primary) this.hearPrimary(message);
+    } else if (from === this.primary) this.handlePrimaryMessage(message);
   }
 
   private onAck(from: number, id: string, offset: number): void {
     const replica = this.replicas.get(from);
     if (replica === undefined || id !== this.stream.id) {
-      // It was connected before this server restarted, or got this role.
+      // The replica connected before this server restarted or became the primary.
       this.resync(from, id, offset);
       return;
     }
     replica.offset = offset;
-    replica.heardMs = this.machine.nowMs();
-    this.answerWaiting();
+    replica.lastAckMs = this.machine.nowMs();
+    this.resolveWaits();
   }
 
   private resync(to: number, was: string, offset: number): void {
     const { stream, values, machine } = this;
-    this.replicas.set(to, { offset: -1, heardMs: machine.nowMs() });
+    this.replicas.set(to, { offset: -1, lastAckMs: machine.nowMs() });
     const text = stream.after(was, offset);
     if (text === null) machine.send(to, { type: 'fullresync', id: stream.id, offset: stream.end, values });
     else machine.send(to, { type: 'continue', was, id: stream.id, from: offset, text });
   }
 
-  /** `text` is the newest of the stream. */
+  /** Sends `text`, which must be the end of the stream. */
   private feed(replica: number, text: string): void {
     const { id, end } = this.stream;
     this.machine.send(replica, { type: 'stream', id, from: end - text.length, text });
   }
 
-  private hearPrimary(message: ServerMessage): void {
+  private handlePrimaryMessage(message: ServerMessage): void {
     const { stream } = this;
     if (message.type === 'getack') this.report('ack');
     else if (message.type === 'fullresync') this.copy(message);
@@ -277,8 +294,8 @@ export class Server {
       const { id, from, text } = message;
       if (message.type === 'continue' && message.was === stream.id && id !== stream.id) stream.rename(id);
       if (id !== stream.id || from > stream.end) this.report('psync');
-      // What came twice is left out.
-      else if (from + text.length > stream.end) this.carryOut(text.slice(stream.end - from));
+      // Skip the part that was already received.
+      else if (from + text.length > stream.end) this.execute(text.slice(stream.end - from));
     }
   }
 
@@ -288,14 +305,14 @@ export class Server {
 
   private copy({ id, offset, values }: Extract<ServerMessage, { readonly type: 'fullresync' }>): void {
     if (id === this.stream.id && offset <= this.stream.end) return;
-    this.machine.log(`a whole copy from n${this.primary}: what only this machine had is gone`);
+    this.machine.log(`full resync from n${this.primary}: unreplicated local writes are discarded`);
     this.stream = new Stream(id, offset, this.settings.backlogChars);
     this.values.clear();
     for (const [key, value] of values) this.values.set(key, value);
     this.rewriteFile();
   }
 
-  /** Another role, or another primary. Who writes here must connect anew. */
+  /** Changes the server's role or its primary. Clients must reconnect. */
   private follow(primary: number, epoch: number): void {
     if (primary === this.primary) return;
     this.lastWrites.clear();
@@ -303,7 +320,7 @@ export class Server {
     this.waiting = [];
     this.primary = primary;
     this.epoch = epoch;
-    saved(this.machine.disk, 'redis.conf', { primary, epoch }, () => undefined);
+    saveSettings(this.machine.disk, 'redis.conf', { primary, epoch }, () => undefined);
     if (primary === 0) this.stream.rename(this.newId());
     else this.report('psync');
     this.show();
@@ -311,14 +328,14 @@ export class Server {
 
   // --- the append-only file
 
-  private carryOut(text: string): void {
+  private execute(text: string): void {
     for (const [, key, value] of commandsIn(text)) this.values.set(key, value);
     this.stream.append(text);
     this.machine.disk.append(this.file, text);
     this.isSynced = false;
   }
 
-  /** A loss of power can leave a broken end: it is cut off. */
+  /** Replays the append-only file, and truncates a tail torn by a power loss. */
   private load(): void {
     const text = this.machine.disk.readText(appendOnlyFile) ?? '';
     const commands = commandsIn(text);
@@ -333,13 +350,13 @@ export class Server {
     this.machine.disk.sync(file, (error) => {
       this.diskWorks = error === null;
       if (error !== null) this.isSynced = false;
-      // A new file has taken its place meanwhile.
+      // The file was replaced during the sync.
       else if (file !== this.file) this.sync(then);
       else then();
     });
   }
 
-  /** After a whole copy: a new file beside the old one, which it replaces when all of it is safe. */
+  /** After a full resync, writes a new file and renames it over the old one once it is synced. */
   private rewriteFile(): void {
     const { disk } = this.machine;
     const copy = ++this.copies;
@@ -363,7 +380,7 @@ export class Server {
 
 type Set = Extract<Command, readonly ['set', ...unknown[]]>;
 
-/** Up to the first line that is none. */
+/** Parses commands up to the first invalid line. */
 function commandsIn(text: string): readonly Set[] {
   const commands: Set[] = [];
   for (const line of text.split('\n').slice(0, -1)) {
@@ -376,7 +393,7 @@ function commandsIn(text: string): readonly Set[] {
   return commands;
 }
 
-// --- what server and sentinel share
+// --- helpers shared by the server and the sentinel
 
 export function every(machine: Machine, ms: number, work: () => void): void {
   machine.after(ms, () => {
@@ -385,17 +402,17 @@ export function every(machine: Machine, ms: number, work: () => void): void {
   });
 }
 
-/** A few settings fit into one sector of the disk, which is written whole or not at all. */
+/** Settings are padded to one disk sector, which is written atomically. */
 const sectorBytes = 512;
 
-export function saved(disk: Files, path: string, settings: object, then: () => void): void {
+export function saveSettings(disk: Files, path: string, settings: object, then: () => void): void {
   disk.write(path, JSON.stringify(settings).padEnd(sectorBytes));
   disk.sync(path, (error) => {
     if (error === null) then();
   });
 }
 
-export function loaded<Settings extends object>(disk: Files, path: string, first: Settings): Settings {
+export function loadSettings<Settings extends object>(disk: Files, path: string, first: Settings): Settings {
   const text = /^\{.*\}/.exec(disk.readText(path) ?? '')?.[0];
   return text === undefined ? first : (JSON.parse(text) as Settings);
 }

@@ -1,19 +1,21 @@
 /**
- * Sentinels: they watch the servers, and agree on who replaces a primary that is down, as Redis Sentinel does. One runs beside each server.
+ * Redis Sentinel. One sentinel runs alongside each server. Together they monitor the primary and replace it
+ * when it is down.
  *
- *     subjectively down   I have had no good answer from the primary for `downAfterMs`
- *     objectively down    a quorum of sentinels says so
- *     election            whoever notices takes a new epoch and asks for votes; each sentinel has one vote per epoch, and needs a majority
- *     failover            the elected one promotes the replica with the largest offset, and then points the others there
- *     hello               every two seconds each tells the others its configuration; the one of the highest epoch holds
+ *     subjectively down   this sentinel had no valid response for `downAfterMs`
+ *     objectively down    a quorum of sentinels agrees
+ *     election            a candidate starts a new epoch and needs a majority; one vote per epoch
+ *     failover            the winner promotes the replica with the largest offset and repoints the rest
+ *     hello               every 2 s each sentinel broadcasts its configuration; the highest epoch wins
  *
- * So there is one new primary per epoch. But nobody can tell the old one if it is cut off: it goes on taking the writes of all who still reach it,
- * until it hears of the new one and drops them. (redis.io: high availability with Sentinel.)
+ * Each epoch therefore has at most one new primary. But a partitioned old primary keeps accepting writes from
+ * the clients that reach it, and discards them when it learns of its successor (redis.io: high availability
+ * with Sentinel).
  */
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
-import { type Command, every, loaded, type RedisSettings, saved, Server } from './redis.ts';
+import { type Command, every, loadSettings, type RedisSettings, saveSettings, Server } from './redis.ts';
 
-/** Those of redis.conf and sentinel.conf. */
+/** The defaults of redis.conf and sentinel.conf. */
 const defaults: RedisSettings = {
   appendfsync: 'everysec',
   minReplicasToWrite: 0,
@@ -29,7 +31,7 @@ export interface RedisProgram extends Program {
   readonly sentinel: Sentinel;
 }
 
-/** What runs on each machine. */
+/** Returns the program for each machine: a server and a sentinel. */
 export function redis(settings: Partial<RedisSettings> = {}): (machine: Machine) => RedisProgram {
   const all = { ...defaults, ...settings };
   return (machine) => {
@@ -39,13 +41,13 @@ export function redis(settings: Partial<RedisSettings> = {}): (machine: Machine)
       server,
       sentinel,
       onMessage(message, from) {
-        server.hear(message as Parameters<Server['hear']>[0], from);
-        sentinel.hear(message as SentinelMessage, from);
+        server.handleMessage(message as Parameters<Server['handleMessage']>[0], from);
+        sentinel.handleMessage(message as SentinelMessage, from);
       },
-      onRequest(request, answer, client) {
+      onRequest(request, respond, client) {
         const command = request as Command;
-        if (command[0] === 'sentinel') answer(sentinel.config.primary);
-        else server.ask(command, answer, client);
+        if (command[0] === 'sentinel') respond(sentinel.config.primary);
+        else server.handleCommand(command, respond, client);
       },
     };
   };
@@ -56,18 +58,18 @@ interface Configuration {
   readonly primary: number;
 }
 
-/** What a server last said of itself. */
-interface Seen {
-  /** Whose replica it is; 0: a primary. */
+/** The status that a server last reported. */
+interface ServerStatus {
+  /** The primary that the server replicates, or 0 if it is a primary. */
   readonly primary: number;
   readonly offset: number;
-  readonly heardMs: number;
+  readonly receivedMs: number;
 }
 
 type SentinelMessage =
   | { readonly type: 'ping' }
   | { readonly type: 'pong'; readonly primary: number; readonly offset: number }
-  /** "Do you think so, too?", and from a candidate also "do I have your vote?" (0: nobody asks for it). */
+  /** Asks whether the receiver considers the primary down. A nonzero `candidate` also requests a vote. */
   | { readonly type: 'is-down'; readonly epoch: number; readonly candidate: number }
   | { readonly type: 'down'; readonly isDown: boolean; readonly epoch: number; readonly votedFor: number }
   | { readonly type: 'hello'; readonly config: Configuration };
@@ -75,15 +77,18 @@ type SentinelMessage =
 interface Failover {
   readonly epoch: number;
   readonly votes: Set<number>;
-  /** Of the present step. */
+  /** When the current step started. */
   startedMs: number;
-  /** Who is to be the new primary; 0: not elected yet. */
+  /** The replica being promoted, or 0 until one is chosen. */
   promoted: number;
 }
 
-/** An answer of a server or a sentinel counts for so long. */
+/** How long a response from a server or a sentinel stays valid. */
 const freshMs = 5000;
-/** A server may have another role than the configuration says for four hellos: its own news may be on the way. */
+/**
+ * Wait four hello intervals before correcting a server's role, because a newer configuration may be in
+ * flight.
+ */
 const wrongRoleMs = 8000;
 
 export class Sentinel {
@@ -93,14 +98,14 @@ export class Sentinel {
   private readonly machine: Machine;
   private readonly settings: RedisSettings;
   private readonly server: Server;
-  private readonly seen = new Map<number, Seen>();
+  private readonly seen = new Map<number, ServerStatus>();
   private readonly wrongSinceMs = new Map<number, number>();
-  /** When the primary last answered as one. */
+  /** When the primary last responded as a primary. */
   private goodMs: number;
-  /** Who thinks that it is down, and since when that is known. */
+  /** The sentinels that consider the primary down, and when each last reported it. */
   private readonly agreeing = new Map<number, number>();
   private failover: Failover | null = null;
-  /** The last epoch in which a majority voted for it. */
+  /** The last epoch in which this sentinel won the election. */
   electedIn = 0;
   private nextTryMs = 0;
 
@@ -113,38 +118,38 @@ export class Sentinel {
       config: this.config,
       epoch: this.epoch,
       vote: this.vote,
-    } = loaded(machine.disk, 'sentinel.conf', first));
+    } = loadSettings(machine.disk, 'sentinel.conf', first));
     this.goodMs = machine.nowMs();
     every(machine, 1000, () => this.eachSecond());
-    every(machine, 2000, () => this.tell({ type: 'hello', config: this.config }));
+    every(machine, 2000, () => this.broadcast({ type: 'hello', config: this.config }));
     this.decide();
   }
 
-  private tell(message: SentinelMessage): void {
+  private broadcast(message: SentinelMessage): void {
     const { members, number, send } = this.machine;
     for (const other of members) if (other !== number) send(other, message);
   }
 
   private save(then: () => void): void {
     const { config, epoch, vote } = this;
-    saved(this.machine.disk, 'sentinel.conf', { config, epoch, vote }, then);
+    saveSettings(this.machine.disk, 'sentinel.conf', { config, epoch, vote }, then);
   }
 
   private eachSecond(): void {
-    this.tell({ type: 'ping' });
+    this.broadcast({ type: 'ping' });
     this.onPong(this.machine.number, this.ownServer());
     const { failover } = this;
     if (failover !== null && failover.promoted !== 0) this.order(failover.promoted, 0, failover.epoch);
-    else if (this.isDown()) this.askOthers();
+    else if (this.isDown()) this.pollSentinels();
   }
 
   private ownServer(): { readonly primary: number; readonly offset: number } {
     return { primary: this.server.primary, offset: this.server.stream.end };
   }
 
-  private askOthers(): void {
+  private pollSentinels(): void {
     const candidate = this.failover === null ? 0 : this.machine.number;
-    this.tell({ type: 'is-down', epoch: this.epoch, candidate });
+    this.broadcast({ type: 'is-down', epoch: this.epoch, candidate });
   }
 
   private isDown(): boolean {
@@ -161,7 +166,7 @@ export class Sentinel {
     return this.isDown() && others + 1 >= (this.settings.quorum || this.majority());
   }
 
-  hear(message: SentinelMessage, from: number): void {
+  handleMessage(message: SentinelMessage, from: number): void {
     const { type } = message;
     if (type === 'ping') this.machine.send(from, { type: 'pong', ...this.ownServer() });
     else if (type === 'pong') this.onPong(from, message);
@@ -174,14 +179,14 @@ export class Sentinel {
     from: number,
     { primary, offset }: { readonly primary: number; readonly offset: number },
   ): void {
-    const heardMs = this.machine.nowMs();
-    this.seen.set(from, { primary, offset, heardMs });
+    const receivedMs = this.machine.nowMs();
+    this.seen.set(from, { primary, offset, receivedMs });
     const { config, wrongSinceMs } = this;
     if (from === config.primary) {
-      if (primary === 0) this.goodMs = heardMs;
+      if (primary === 0) this.goodMs = receivedMs;
     } else if (primary === config.primary) wrongSinceMs.delete(from);
-    else if (!wrongSinceMs.has(from)) wrongSinceMs.set(from, heardMs);
-    else if (heardMs - (wrongSinceMs.get(from) ?? 0) > wrongRoleMs && !this.isDown())
+    else if (!wrongSinceMs.has(from)) wrongSinceMs.set(from, receivedMs);
+    else if (receivedMs - (wrongSinceMs.get(from) ?? 0) > wrongRoleMs && !this.isDown())
       this.order(from, config.primary, config.epoch);
   }
 
@@ -189,21 +194,21 @@ export class Sentinel {
 
   private onIsDown(from: number, epoch: number, candidate: number): void {
     this.epoch = Math.max(this.epoch, epoch);
-    const answer = (): void => {
+    const respond = (): void => {
       const { vote } = this;
       const isDown = this.isDown();
       this.machine.send(from, { type: 'down', isDown, epoch: vote.epoch, votedFor: vote.leader });
     };
     if (candidate === 0) {
-      answer();
+      respond();
       return;
     }
     if (this.vote.epoch < epoch && this.epoch === epoch) {
       this.vote = { epoch, leader: candidate };
       this.waitBeforeNextTry();
     }
-    // A vote that a crash forgets could be given twice.
-    this.save(answer);
+    // Persist the vote before responding, or a crash would allow a second vote in this epoch.
+    this.save(respond);
   }
 
   private onDown(from: number, message: Extract<SentinelMessage, { readonly type: 'down' }>): void {
@@ -213,7 +218,7 @@ export class Sentinel {
     if (failover?.epoch === message.epoch && message.votedFor === machine.number) failover.votes.add(from);
   }
 
-  /** Whoever was voted for gets time for its work. */
+  /** Delays this sentinel's next attempt, to give the candidate time to finish its failover. */
   private waitBeforeNextTry(): void {
     const { machine, settings } = this;
     this.nextTryMs = machine.nowMs() + 2 * settings.failoverTimeoutMs + machine.random.below(1000);
@@ -221,10 +226,10 @@ export class Sentinel {
 
   // --- failover
 
-  /** Looks now and then at irregular times, so that two sentinels seldom ask for votes at once. */
+  /** Runs at random intervals, so that two sentinels rarely request votes at the same time. */
   private decide(): void {
     const { machine } = this;
-    if (this.failover !== null) this.goOn(this.failover);
+    if (this.failover !== null) this.advanceFailover(this.failover);
     else if (this.isAgreed() && machine.nowMs() >= this.nextTryMs) this.start();
     machine.after(machine.random.between(50, 150), () => this.decide());
   }
@@ -233,17 +238,17 @@ export class Sentinel {
     const { machine } = this;
     const epoch = ++this.epoch;
     const failover: Failover = { epoch, votes: new Set(), startedMs: machine.nowMs(), promoted: 0 };
-    machine.log(`n${this.config.primary} is down, say enough of us: I ask for votes in epoch ${epoch}`);
+    machine.log(`a quorum reports n${this.config.primary} down: requesting votes in epoch ${epoch}`);
     this.failover = failover;
     this.vote = { epoch, leader: machine.number };
     this.waitBeforeNextTry();
     this.save(() => {
       failover.votes.add(machine.number);
-      this.askOthers();
+      this.pollSentinels();
     });
   }
 
-  private goOn(failover: Failover): void {
+  private advanceFailover(failover: Failover): void {
     const { machine, settings, seen } = this;
     const { epoch, votes, promoted, startedMs } = failover;
     const needed = Math.max(settings.quorum, this.majority());
@@ -259,11 +264,11 @@ export class Sentinel {
     } else if (machine.nowMs() - startedMs > settings.failoverTimeoutMs) this.failover = null;
   }
 
-  /** Who has most of the stream; 0: nobody is there. */
+  /** Returns the reachable replica with the largest offset, or 0 if there is none. */
   private bestReplica(): number {
     const since = this.machine.nowMs() - freshMs;
     const there = [...this.seen].filter(
-      ([number, { primary, heardMs }]) => number !== this.config.primary && primary !== 0 && heardMs >= since,
+      ([number, { primary, receivedMs }]) => number !== this.config.primary && primary !== 0 && receivedMs >= since,
     );
     there.sort(([a, one], [b, two]) => two.offset - one.offset || a - b);
     return there[0]?.[0] ?? 0;
@@ -272,7 +277,7 @@ export class Sentinel {
   private order(server: number, primary: number, epoch: number): void {
     const { machine } = this;
     const order = { type: 'replicaof', primary, epoch } as const;
-    if (server === machine.number) this.server.hear(order, server);
+    if (server === machine.number) this.server.handleMessage(order, server);
     else machine.send(server, order);
   }
 
@@ -284,6 +289,6 @@ export class Sentinel {
     this.agreeing.clear();
     this.wrongSinceMs.clear();
     this.save(() => undefined);
-    this.tell({ type: 'hello', config });
+    this.broadcast({ type: 'hello', config });
   }
 }

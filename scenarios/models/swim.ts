@@ -1,50 +1,54 @@
 /**
- * Who is there: membership by gossip, as Consul's serf has it (SWIM with suspicion, and Lifeguard's patience).
+ * Gossip membership as in Consul's serf: SWIM with suspicion, plus Lifeguard's local health multiplier.
  *
- *     each second   every machine pings one other, in a shuffled round, so that everybody's turn comes
- *     no answer     three others are asked to ping it
- *     still none    it is suspected, and that is spread. It may hear of it, and refute
- *     nobody did    it is dead, for whoever waited long enough, and that is spread, too
+ *     every second    each machine pings one other, in shuffled round-robin order
+ *     no ack          it asks three others to ping the target (indirect probe)
+ *     still no ack    it marks the target as suspect and gossips that; the target may refute it
+ *     no refutation   after a timeout, it marks the target as dead and gossips that too
  *
- * Promised: everybody soon learns of a machine's end, at a price for each machine that doesn't grow with their number. Not promised: that two
- * machines think the same at the same time. There is no leader, no quorum and no disk.
+ * Guaranteed: every machine soon detects a failure, and the load per machine does not grow with the cluster.
+ * Not guaranteed: that two machines have the same view at the same time. There is no leader, quorum or disk.
  *
- * What one machine says of another is a claim, and claims have an order: the higher incarnation wins, and within one incarnation dead beats
- * suspect beats alive. So all who have heard the same claims think the same, in whatever order they came. Only the machine itself raises its
- * incarnation, and that is how it refutes:
+ * A claim states one machine's status. Claims are ordered: the higher incarnation wins, and within an
+ * incarnation, dead beats suspect beats alive. Machines that have received the same claims therefore agree,
+ * whatever the delivery order. Only a machine itself increments its incarnation, which is how it refutes a
+ * suspicion:
  *
- *     n1 says   n3 suspect 4              n3 did not answer
- *     n3 says   n3 alive 5                it was only slow
- *     n2 says   n3 dead 4                 comes late, and changes nothing any more
+ *     n1 claims   n3 suspect 4        n3 did not respond
+ *     n3 claims   n3 alive 5          it was only slow
+ *     n2 claims   n3 dead 4           arrives late and has no effect
  *
- * Left out: leaving on purpose, the ping over TCP, encryption, what keeps the full exchanges of large clusters rare.
- * Sources: the SWIM paper (Das, Gupta, Motivala 2002), the Lifeguard paper (Dadgar, Phillips, Currey 2017), Consul's reference of `gossip_lan`.
+ * Not modelled: graceful leave, the TCP fallback ping, encryption, and scaling the full-sync interval with
+ * cluster size.
+ *
+ * Sources: the SWIM paper (Das, Gupta, Motivala 2002), the Lifeguard paper (Dadgar, Phillips, Currey 2017)
+ * and Consul's `gossip_lan` reference.
  */
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 
-/** Consul's defaults for machines in one network. */
+/** Consul's LAN defaults. */
 const probeIntervalMs = 1000;
 const probeTimeoutMs = 500;
 const helpers = 3;
 const gossipIntervalMs = 200;
 const gossipTargets = 3;
 const exchangeIntervalMs = 30_000;
-/** Who died is told the news for so long: it may not be dead. */
+/** Keep gossiping to a dead machine for this long, in case it is alive and can refute. */
 const gossipToTheDeadMs = 30_000;
-/** A claim is sent so many times for each digit of the machines' number. */
+/** A claim is sent this many times per decimal digit of the cluster size. */
 const retransmitFactor = 4;
 const suspicionFactor = 4;
-/** A suspicion that nobody shares lasts so many times longer. */
+/** An unconfirmed suspicion lasts this many times longer than the minimum. */
 const suspicionMaxFactor = 6;
-/** Of others who suspect the same machine: then it has the shortest time. */
+/** With this many independent confirmations, the suspicion timeout reaches its minimum. */
 const confirmationsMax = 2;
-/** How many times slower a machine may take itself to be. */
-const patienceMax = 8;
-/** Of the time that an answer may take, a helper waits so much before it says that it got none. */
+/** The upper bound of `healthMultiplier`. */
+const healthMultiplierMax = 8;
+/** The fraction of the probe timeout after which a helper sends a negative ack. */
 const helperShare = 0.8;
-/** What fits into one packet. */
+/** The number of claims that fit in one packet. */
 const claimsPerPacketMax = 30;
-/** Machines that everybody is told at its start, to join the others by them. */
+/** The number of seed machines, which every machine contacts at startup to join. */
 const seeds = 3;
 const joinIntervalMs = 1000;
 
@@ -55,7 +59,7 @@ interface Claim {
   readonly about: number;
   readonly state: State;
   readonly incarnation: number;
-  /** Who found it out. */
+  /** The machine that made the claim. */
   readonly by: number;
 }
 
@@ -69,21 +73,21 @@ type Message =
 interface Peer {
   readonly claim: Claim;
   readonly sinceMs: number;
-  /** Who says so: of a suspect, all who found it out for themselves. */
+  /** The machines that made this claim independently. */
   readonly accusers: Set<number>;
 }
 
 interface Probe {
   readonly number: number;
-  isAnswered: boolean;
-  /** Helpers who got no answer, either: so it is not this machine that is cut off. */
-  refusals: number;
-  /** Who asked for it, and what it calls it. */
-  readonly asker?: { readonly number: number; readonly probe: number };
+  isAcked: boolean;
+  /** Negative acks from helpers. They show that this machine's own network works. */
+  nacks: number;
+  /** For an indirect probe: the machine that requested it, and that machine's probe number. */
+  readonly requester?: { readonly number: number; readonly probe: number };
 }
 
-/** What a machine thinks of all, for whoever asks it. */
-export interface View {
+/** One machine's view of the membership, as returned to clients. */
+export interface MembershipView {
   readonly alive: readonly number[];
   readonly suspect: readonly number[];
   readonly dead: readonly number[];
@@ -92,14 +96,17 @@ export interface View {
 export class Gossiper implements Program {
   private readonly machine: Machine;
   private readonly known = new Map<number, Peer>();
-  /** What is still to be spread, and how often it was sent. */
+  /** The claims that remain to be gossiped, and how often each was sent. */
   private readonly news = new Map<number, { readonly claim: Claim; sent: number }>();
   private readonly probes = new Map<number, Probe>();
   private lastProbe = 0;
-  /** Whose turn is still to come. */
+  /** The machines not yet probed in this round. */
   private round: number[] = [];
-  /** 1 if all is well. A machine that misses answers may itself be slow: it waits longer before it accuses others. */
-  private patience = 1;
+  /**
+   * Lifeguard's local health multiplier, 1 when healthy. A machine that misses acks may itself be slow, so it
+   * waits longer before it suspects others.
+   */
+  private healthMultiplier = 1;
 
   constructor(machine: Machine) {
     this.machine = machine;
@@ -107,38 +114,38 @@ export class Gossiper implements Program {
     this.learn({ about: number, state: 'alive', incarnation: 1, by: number });
     machine.show({ role: 'follower' });
     this.join();
-    // Machines that start together don't speak together.
+    // Stagger the timers of machines that start together.
     machine.after(random.between(0, probeIntervalMs), () => this.probe());
     machine.after(random.between(0, gossipIntervalMs), () => this.gossip());
     machine.after(random.between(0, exchangeIntervalMs), () => this.exchange());
   }
 
-  onRequest(_: unknown, answer: (response: unknown) => void): void {
-    const view: View = { alive: this.all('alive'), suspect: this.all('suspect'), dead: this.all('dead') };
-    answer(view);
+  onRequest(_: unknown, respond: (response: unknown) => void): void {
+    const view: MembershipView = { alive: this.all('alive'), suspect: this.all('suspect'), dead: this.all('dead') };
+    respond(view);
   }
 
   onMessage(message: unknown, from: number): void {
     const got = message as Message;
     switch (got.type) {
       case 'ping':
-        this.hearAll(got.news);
+        this.receiveClaims(got.news);
         this.send(from, { type: 'ack', probe: got.probe, news: this.takeNews() });
         break;
       case 'ack':
-        this.hearAll(got.news);
-        this.answered(got.probe);
+        this.receiveClaims(got.news);
+        this.onAck(got.probe);
         break;
       case 'ask for ping':
         this.help({ number: from, probe: got.probe }, got.target);
         break;
       case 'no ack': {
         const probe = this.probes.get(got.probe);
-        if (probe !== undefined) probe.refusals++;
+        if (probe !== undefined) probe.nacks++;
         break;
       }
       case 'gossip':
-        this.hearAll(got.news);
+        this.receiveClaims(got.news);
         break;
       case 'exchange':
         this.send(from, { type: 'exchange back', all: this.claims() });
@@ -169,16 +176,16 @@ export class Gossiper implements Program {
     });
   }
 
-  // --- what it hears
+  // --- receiving claims
 
-  private hearAll(claims: readonly Claim[]): void {
-    for (const claim of claims) this.hear(claim);
+  private receiveClaims(claims: readonly Claim[]): void {
+    for (const claim of claims) this.receiveClaim(claim);
   }
 
-  private hear(claim: Claim): void {
+  private receiveClaim(claim: Claim): void {
     const peer = this.known.get(claim.about);
     if (peer === undefined) {
-      // Who never heard of a machine need not know that it ended.
+      // Ignore the failure of a machine that this one has never known.
       if (claim.state === 'alive') this.learn(claim);
     } else if (isNewer(claim, peer.claim)) {
       if (claim.about === this.machine.number) this.refute(claim);
@@ -186,9 +193,12 @@ export class Gossiper implements Program {
     } else if (claim.state === 'suspect' && !isNewer(peer.claim, claim)) this.confirm(peer, claim);
   }
 
-  /** The others hold something against this machine, or remember an earlier life of it. */
+  /**
+   * Overrides a claim that this machine is suspect or dead, or one from before its restart, with a higher
+   * incarnation.
+   */
   private refute({ about, state, incarnation }: Claim): void {
-    if (state === 'suspect') this.growPatience(1);
+    if (state === 'suspect') this.adjustHealth(1);
     this.learn({ about, state: 'alive', incarnation: incarnation + 1, by: about });
   }
 
@@ -199,10 +209,10 @@ export class Gossiper implements Program {
     this.known.set(about, peer);
     this.news.set(about, { claim, sent: 0 });
     if (state === 'suspect') this.awaitRefutation(peer);
-    if (before !== undefined && before !== state) this.machine.log(`n${about} is ${state}, says n${by}`);
+    if (before !== undefined && before !== state) this.machine.log(`n${about} is ${state}, according to n${by}`);
   }
 
-  /** Somebody else found it out, too: the suspect has less time left, and the others are to know. */
+  /** Records an independent confirmation of a suspicion, which shortens its timeout, and gossips it. */
   private confirm(peer: Peer, claim: Claim): void {
     if (peer.accusers.has(claim.by) || peer.accusers.size > confirmationsMax) return;
     peer.accusers.add(claim.by);
@@ -219,24 +229,24 @@ export class Gossiper implements Program {
     });
   }
 
-  // --- what it finds out: one probe after the other
+  // --- probing
 
   private probe(): void {
     const target = this.nextOfRound();
-    const { patience } = this;
+    const { healthMultiplier } = this;
     const { after } = this.machine;
     const probe = target === undefined ? null : this.ping(target);
-    let asked = 0;
-    after(probeTimeoutMs * patience, () => {
-      if (probe !== null && target !== undefined && !probe.isAnswered) asked = this.askForHelp(probe, target);
+    let helperCount = 0;
+    after(probeTimeoutMs * healthMultiplier, () => {
+      if (probe !== null && target !== undefined && !probe.isAcked) helperCount = this.probeIndirectly(probe, target);
     });
-    after(probeIntervalMs * patience, () => {
-      if (probe !== null && target !== undefined) this.judge(probe, target, asked);
+    after(probeIntervalMs * healthMultiplier, () => {
+      if (probe !== null && target !== undefined) this.finishProbe(probe, target, helperCount);
       this.probe();
     });
   }
 
-  /** A round is shuffled, not drawn: so a machine waits for its turn for two rounds at most. */
+  /** Targets are shuffled instead of drawn independently, so every machine is probed within two rounds. */
   private nextOfRound(): number | undefined {
     const isThere = ({ claim }: Peer): boolean => claim.state !== 'dead';
     if (this.round.length === 0) this.round = this.machine.random.shuffle(this.others(isThere));
@@ -245,60 +255,60 @@ export class Gossiper implements Program {
     return this.nextOfRound();
   }
 
-  private ping(target: number, asker?: Probe['asker']): Probe {
+  private ping(target: number, requester?: Probe['requester']): Probe {
     const number = ++this.lastProbe;
-    const probe: Probe = { number, isAnswered: false, refusals: 0, ...(asker && { asker }) };
+    const probe: Probe = { number, isAcked: false, nacks: 0, ...(requester && { requester }) };
     this.probes.set(number, probe);
     const claim = this.known.get(target)?.claim;
-    // A suspect is to hear of it first of all.
+    // Put the suspicion first, so that the target can refute it.
     const first = claim?.state === 'suspect' ? [claim] : [];
     this.send(target, { type: 'ping', probe: number, news: [...first, ...this.takeNews()] });
     return probe;
   }
 
-  private answered(number: number): void {
+  private onAck(number: number): void {
     const probe = this.probes.get(number);
-    if (probe === undefined || probe.isAnswered) return;
-    probe.isAnswered = true;
-    if (probe.asker !== undefined)
-      this.send(probe.asker.number, { type: 'ack', probe: probe.asker.probe, news: [] });
+    if (probe === undefined || probe.isAcked) return;
+    probe.isAcked = true;
+    if (probe.requester !== undefined)
+      this.send(probe.requester.number, { type: 'ack', probe: probe.requester.probe, news: [] });
   }
 
-  private askForHelp({ number }: Probe, target: number): number {
+  private probeIndirectly({ number }: Probe, target: number): number {
     const able = this.others(({ claim }) => claim.state === 'alive' && claim.about !== target);
-    const asked = this.machine.random.shuffle(able).slice(0, helpers);
-    for (const helper of asked) this.send(helper, { type: 'ask for ping', probe: number, target });
-    return asked.length;
+    const helperCount = this.machine.random.shuffle(able).slice(0, helpers);
+    for (const helper of helperCount) this.send(helper, { type: 'ask for ping', probe: number, target });
+    return helperCount.length;
   }
 
-  private help(asker: { readonly number: number; readonly probe: number }, target: number): void {
-    const probe = this.ping(target, asker);
+  private help(requester: { readonly number: number; readonly probe: number }, target: number): void {
+    const probe = this.ping(target, requester);
     this.machine.after(probeTimeoutMs * helperShare, () => {
       this.probes.delete(probe.number);
-      if (!probe.isAnswered) this.send(asker.number, { type: 'no ack', probe: asker.probe });
+      if (!probe.isAcked) this.send(requester.number, { type: 'no ack', probe: requester.probe });
     });
   }
 
-  private judge(probe: Probe, target: number, asked: number): void {
+  private finishProbe(probe: Probe, target: number, helperCount: number): void {
     this.probes.delete(probe.number);
-    if (probe.isAnswered) {
-      this.growPatience(-1);
+    if (probe.isAcked) {
+      this.adjustHealth(-1);
       return;
     }
-    // Helpers who say nothing at all speak against this machine.
-    this.growPatience(asked === 0 ? 1 : asked - probe.refusals);
+    // A helper that sent no response at all suggests that this machine is the unhealthy one.
+    this.adjustHealth(helperCount === 0 ? 1 : helperCount - probe.nacks);
     const claim = this.known.get(target)?.claim;
     if (claim !== undefined && claim.state !== 'dead')
-      this.hear({ ...claim, state: 'suspect', by: this.machine.number });
+      this.receiveClaim({ ...claim, state: 'suspect', by: this.machine.number });
   }
 
-  private growPatience(by: number): void {
-    this.patience = Math.min(patienceMax, Math.max(1, this.patience + by));
+  private adjustHealth(by: number): void {
+    this.healthMultiplier = Math.min(healthMultiplierMax, Math.max(1, this.healthMultiplier + by));
   }
 
-  // --- what it spreads
+  // --- gossiping
 
-  /** What was sent least goes first, and is forgotten when it was sent often enough for all to have it. */
+  /** Returns the least-sent claims, and drops those that have reached the retransmit limit. */
   private takeNews(): Claim[] {
     const sendsMax = retransmitFactor * String(this.known.size).length;
     const taken = [...this.news.values()].sort((a, b) => a.sent - b.sent).slice(0, claimsPerPacketMax);
@@ -319,7 +329,10 @@ export class Gossiper implements Program {
     after(gossipIntervalMs, () => this.gossip());
   }
 
-  /** Two machines tell each other all they know. Now and then one of them is a dead one: so the halves of a healed network find each other. */
+  /**
+   * Exchanges the full state with a random live machine. Sometimes also tries a dead one, so that the two
+   * sides of a healed partition merge.
+   */
   private exchange(): void {
     const { after, random } = this.machine;
     const there = this.others(({ claim }) => claim.state !== 'dead');
@@ -331,9 +344,12 @@ export class Gossiper implements Program {
     after(exchangeIntervalMs, () => this.exchange());
   }
 
-  /** What another has long known as dead may have come back: it is suspected here, so that it can refute. */
+  /**
+   * Merges another machine's full state. Its dead machines may have returned, so they are only suspected here
+   * and can refute.
+   */
   private merge(all: readonly Claim[]): void {
-    this.hearAll(all.map((claim) => (claim.state === 'dead' ? { ...claim, state: 'suspect' } : claim)));
+    this.receiveClaims(all.map((claim) => (claim.state === 'dead' ? { ...claim, state: 'suspect' } : claim)));
   }
 
   private join(): void {
@@ -349,10 +365,13 @@ function isNewer(claim: Claim, than: Claim): boolean {
   return order.indexOf(claim.state) > order.indexOf(than.state);
 }
 
-/** How long a suspect has to refute, among so many machines: less with each one that found it out for itself. */
+/**
+ * Returns how long a suspect has to refute. The timeout grows with the cluster size and shrinks with each
+ * confirmation.
+ */
 export function suspicionMs(machines: number, confirmations: number): number {
   const shortestMs = suspicionFactor * Math.max(1, log10(machines)) * probeIntervalMs;
-  // In a cluster so small nobody can confirm it.
+  // The cluster is too small to provide enough confirmations.
   if (machines - 2 < confirmationsMax) return shortestMs;
   return shortestMs * (suspicionMaxFactor - (suspicionMaxFactor - 1) * (confirmed[confirmations] ?? 1));
 }
@@ -360,7 +379,7 @@ export function suspicionMs(machines: number, confirmations: number): number {
 /** log(confirmations + 1) / log(confirmationsMax + 1) */
 const confirmed = [0, 0.631, 1];
 
-/** By squaring: Math.log10 differs between engines. */
+/** Computed by repeated squaring, because Math.log10 differs between JavaScript engines. */
 function log10(of: number): number {
   let rest = of;
   let log = 0;

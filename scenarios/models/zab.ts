@@ -1,38 +1,47 @@
 /**
- * Zab, ZooKeeper's protocol (Junqueira, Reed and Serafini 2011): one leader gives every change a number, and all apply them in that order.
+ * Zab, ZooKeeper's atomic broadcast protocol (Junqueira, Reed and Serafini 2011). The leader assigns each
+ * change a zxid (an epoch and a counter), and all members apply changes in zxid order.
  *
- *     election          everybody votes for the newest history: the highest (epoch, last zxid, id) that a majority has
- *     discovery         join -> newEpoch -> promise       a majority promises never to follow an older epoch
- *     synchronisation   sync -> ack                       followers cut what the leader never had, and get what they miss
- *     broadcast         propose -> ack -> commit          a follower acknowledges what is safe on its disk; a majority commits
+ *     election          members vote for the highest (epoch, last zxid, id) until a majority agrees
+ *     discovery         join -> newEpoch -> promise   a majority promises to reject older epochs
+ *     synchronisation   sync -> ack                   followers truncate or extend their logs to match
+ *     broadcast         propose -> ack -> commit      followers ack after a sync; a majority commits
  *
- * A zxid is an epoch and a counter. Messages of an older connection are dropped, and gaps are sent again, as TCP does it for the original.
- * Different from the original: no snapshots (the log is kept whole), and ticks of 100 ms, not 2 s, so that short runs see elections.
+ * To emulate TCP, messages from an older connection are dropped and gaps are retransmitted.
+ *
+ * Differences from ZooKeeper: there are no snapshots, so the whole log is kept. A tick is 100 ms instead of 2
+ * s, so that short runs include elections.
  */
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';
 
 const tickMs = 100;
-/** Ticks without a majority (the leader) or without the leader (followers) until it is given up: `syncLimit`, 5 in the original's example. */
+/**
+ * `syncLimit`: the ticks after which a leader without a majority, or a follower without a leader, starts an
+ * election. 5 in ZooKeeper's sample configuration.
+ */
 const syncTicks = 5;
-/** The same for who still joins: `initLimit`, 10 there. */
+/** `initLimit`: the same limit for a member that is still joining. 10 in ZooKeeper's sample configuration. */
 const joinTicks = 10;
-/** A better vote may still be on its way: 200 ms, a tenth of a tick, in the original. */
+/**
+ * How long to wait for a better vote before concluding an election. As in ZooKeeper, this is a small fraction
+ * of a tick.
+ */
 const lastVotesMs = 20;
 
 const epochUnit = 2 ** 32;
 export const epochOf = (zxid: number): number => Math.floor(zxid / epochUnit);
-/** `2.14`: epoch and counter. */
-export const zxidText = (zxid: number): string => `${epochOf(zxid)}.${zxid % epochUnit}`;
+/** Formats a zxid as `epoch.counter`, such as `2.14`. */
+export const formatZxid = (zxid: number): string => `${epochOf(zxid)}.${zxid % epochUnit}`;
 
-/** A change with its number, and the request that it came from. */
+/** A change with its zxid and the id of the request that caused it. */
 export interface Transaction<Change> {
   readonly zxid: number;
   readonly request: string;
   readonly change: Change;
 }
 
-/** A line of the log file. Whatever a crash tore is left out up to the next start. */
-type Line<Change> =
+/** A line of the log file. After a torn line, loading skips everything up to the next `start` line. */
+type LogRecord<Change> =
   | Transaction<Change>
   | { readonly accepted: number }
   | { readonly current: number }
@@ -47,7 +56,10 @@ interface Vote {
 
 type Phase = 'electing' | 'following' | 'leading';
 
-/** Between a follower and its leader. `link` is the connection. */
+/**
+ * A message between a follower and its leader. It is sent with a `link` number that identifies the
+ * connection.
+ */
 type LinkMessage<Change> =
   | { readonly type: 'join'; readonly accepted: number }
   | { readonly type: 'newEpoch' }
@@ -60,53 +72,55 @@ type LinkMessage<Change> =
   | { readonly type: 'ack' | 'missing'; readonly last: number; readonly news: readonly number[] }
   | { readonly type: 'commit'; readonly committed: number }
   | { readonly type: 'request'; readonly request: string; readonly change: Change }
-  /** "Tell me when I have seen all that you know", and up to where that is. */
+  /** For `sync`: `whereTo` requests the leader's last zxid, and `upTo` returns it. */
   | { readonly type: 'whereTo' | 'upTo'; readonly request: string; readonly last: number };
 
 type Message<Change> =
   | ({ readonly type: 'vote'; readonly phase: Phase; readonly round: number } & Vote)
   | (LinkMessage<Change> & { readonly link: number; readonly epoch: number });
 
-/** A follower, as its leader knows it. */
+/** The leader's view of a follower. */
 interface Follower {
   readonly link: number;
-  heardMs: number;
-  /** Where its log ended when it promised; null: not yet. */
+  lastContactMs: number;
+  /** The follower's last zxid when it promised the epoch, or null before that. */
   from: number | null;
-  /** The last zxid on its disk; null until it is synchronised. */
+  /** The last zxid on the follower's disk, or null until it is synchronised. */
   acked: number | null;
 }
 
-/** Who uses the protocol. */
-export interface User<Change> {
-  /** In the same order on all machines. */
+/** The callbacks of the application that runs on Zab. */
+export interface ZabApplication<Change> {
+  /** Applies a committed transaction. Called in the same order on all machines. */
   readonly apply: (transaction: Transaction<Change>) => void;
-  /** What the leader is to hear from this member with the next acknowledgement. */
+  /**
+   * Returns data to piggyback on this member's next acknowledgement. The leader receives it in `onPiggyback`.
+   */
   readonly news: () => readonly number[];
-  readonly heard: (news: readonly number[]) => void;
-  /** Of a leader, and only while it leads. */
+  readonly onPiggyback: (news: readonly number[]) => void;
+  /** Called on every tick while this member leads. */
   readonly tick: () => void;
-  /** It no longer belongs to a leader, or does so anew: what was asked of the old one may never be answered. */
-  readonly moved: () => void;
+  /** Called when the member loses or changes its leader. Pending requests may never complete. */
+  readonly onLeaderChange: () => void;
 }
 
 export class Zab<Change> {
   phase: Phase = 'electing';
-  /** Reads may be answered: it has been brought up to date by a leader that it still hears. */
+  /** True if the member may serve reads: it is synchronised with a leader and still in contact with it. */
   isServing = false;
-  /** Highest epoch promised, and that of the history in the log. */
+  /** `accepted` is the highest epoch promised. `current` is the epoch of the history in the log. */
   private accepted = 0;
   private current = 0;
   readonly log: Transaction<Change>[] = [];
-  /** How many of the log are applied. */
+  /** The number of applied transactions. */
   appliedCount = 0;
   private readonly machine: Machine;
-  private readonly user: User<Change>;
+  private readonly user: ZabApplication<Change>;
   private readonly majority: number;
-  /** Grows with each phase: what was begun in an older one has no effect any more. */
-  private turn = 0;
+  /** Incremented on each phase change, so that callbacks from an earlier phase are ignored. */
+  private generation = 0;
   private hasFailed = false;
-  private heardMs = 0;
+  private lastContactMs = 0;
 
   private round = 0;
   private vote: Vote;
@@ -114,32 +128,38 @@ export class Zab<Change> {
 
   private leader = 0;
   private link = 0;
-  /** The epoch of the present leader; 0 until it is known. */
+  /** The current leader's epoch, or 0 until it is known. */
   private epoch = 0;
-  /** It has promised this epoch to this very leader, and nobody else: only then it counts. */
+  /**
+   * True if this member first promised the epoch to the current leader. Only such a promise counts towards
+   * the quorum.
+   */
   private hasPromised = false;
   private isSynchronising = false;
   private isSynchronised = false;
-  /** The last zxid that is safe on its disk. */
+  /** The last zxid synced to disk. */
   private durable = 0;
   private committed = -1;
-  /** Who waits until all up to a zxid is applied. */
+  /** Requests that wait for a zxid to be applied. */
   private readonly waiting = new Map<string, { readonly zxid: number; readonly done: () => void }>();
 
   private readonly followers = new Map<number, Follower>();
-  /** The epochs that those who joined had promised before, and who promised the new one. */
+  /**
+   * `joined` holds the epoch that each joining member had accepted. `promised` holds the members that
+   * promised the new epoch.
+   */
   private readonly joined = new Map<number, number>();
   private readonly promised = new Set<number>();
-  /** Requests of this epoch: the network may bring one twice. */
+  /** The ids of this epoch's requests, for dropping duplicates. */
   private readonly taken = new Set<string>();
 
-  constructor(machine: Machine, user: User<Change>) {
+  constructor(machine: Machine, user: ZabApplication<Change>) {
     this.machine = machine;
     this.user = user;
     this.majority = Math.floor(machine.members.length / 2) + 1;
     this.load();
     this.vote = this.ownVote();
-    // What was read may be in the page cache only.
+    // Sync first, because the data just read may exist only in the page cache.
     this.save([{ start: true }], () => {
       this.elect();
       this.tick();
@@ -154,7 +174,7 @@ export class Zab<Change> {
     return this.log[this.appliedCount - 1]?.zxid ?? 0;
   }
 
-  // --- the disk: one file, to which lines are added
+  // --- storage: one append-only file
 
   private load(): void {
     let isTorn = false;
@@ -166,26 +186,26 @@ export class Zab<Change> {
     }
   }
 
-  private take(line: Line<Change>): void {
+  private take(line: LogRecord<Change>): void {
     if ('zxid' in line) this.log.push(line);
     else if ('accepted' in line) this.accepted = line.accepted;
     else if ('current' in line) this.current = line.current;
     else if ('cutAfter' in line) this.log.length = this.countUpTo(line.cutAfter);
   }
 
-  /** `then` is called when all lines are safe, unless this phase is over. */
-  private save(lines: readonly Line<Change>[], then: () => void): void {
-    const { turn, machine } = this;
+  /** Appends and syncs `lines`, then calls `then` unless the phase has changed. */
+  private save(lines: readonly LogRecord<Change>[], then: () => void): void {
+    const { generation, machine } = this;
     for (const line of lines) this.take(line);
     machine.disk.append('log', `\n${lines.map((line) => JSON.stringify(line)).join('\n')}\n`);
     machine.disk.sync('log', (error) => {
-      // Nobody knows now what the disk holds: it says nothing more.
+      // After a failed sync the disk's contents are unknown, so the member stops participating.
       if (error !== null) this.hasFailed = true;
-      else if (turn === this.turn && !this.hasFailed) then();
+      else if (generation === this.generation && !this.hasFailed) then();
     });
   }
 
-  /** How many transactions have this zxid or a lower one. */
+  /** Returns the number of transactions up to and including `zxid`. */
   private countUpTo(zxid: number): number {
     let count = this.log.length;
     while (count > 0 && (this.log[count - 1] as Transaction<Change>).zxid > zxid) count--;
@@ -195,16 +215,16 @@ export class Zab<Change> {
   // --- phases
 
   private enter(phase: Phase, leader: number): void {
-    this.turn++;
+    this.generation++;
     this.phase = phase;
     this.leader = leader;
     this.link = this.machine.random.between(1, 2 ** 30);
     this.epoch = 0;
     this.committed = -1;
     this.isServing = this.hasPromised = this.isSynchronising = this.isSynchronised = false;
-    this.heardMs = this.machine.nowMs();
+    this.lastContactMs = this.machine.nowMs();
     for (const each of [this.waiting, this.followers, this.joined, this.promised, this.taken]) each.clear();
-    this.user.moved();
+    this.user.onLeaderChange();
     this.show();
   }
 
@@ -218,26 +238,26 @@ export class Zab<Change> {
   private tick(): void {
     if (this.hasFailed) return;
     this.machine.after(tickMs, () => this.tick());
-    if (this.phase === 'electing') this.tellVote();
+    if (this.phase === 'electing') this.sendVote();
     else if (this.phase === 'leading') this.tickLeader();
-    else if (this.isOverdue(this.heardMs)) this.elect();
+    else if (this.isOverdue(this.lastContactMs)) this.elect();
     else if (this.isSynchronised) this.acknowledge(this.durable);
-    else this.tell(this.leader, { type: 'join', accepted: this.accepted });
+    else this.sendOnLink(this.leader, { type: 'join', accepted: this.accepted });
   }
 
-  private isOverdue(heardMs: number): boolean {
-    return this.machine.nowMs() - heardMs > (this.isServing ? syncTicks : joinTicks) * tickMs;
+  private isOverdue(lastContactMs: number): boolean {
+    return this.machine.nowMs() - lastContactMs > (this.isServing ? syncTicks : joinTicks) * tickMs;
   }
 
   onMessage(message: Message<Change>, from: number): void {
-    if (this.hasFailed || this.turn === 0) return;
+    if (this.hasFailed || this.generation === 0) return;
     if (message.type === 'vote') this.onVote(message, from);
     else if (this.phase === 'leading') this.onFollower(message, from);
     else if (this.phase === 'following' && from === this.leader && message.link === this.link)
       this.onLeader(message);
   }
 
-  private tell(to: number, message: LinkMessage<Change>): void {
+  private sendOnLink(to: number, message: LinkMessage<Change>): void {
     const link = this.followers.get(to)?.link ?? this.link;
     this.machine.send(to, { ...message, link, epoch: this.epoch });
   }
@@ -259,10 +279,10 @@ export class Zab<Change> {
   private support(vote: Vote): void {
     this.vote = vote;
     this.votes.set(this.machine.number, vote);
-    this.tellVote();
+    this.sendVote();
   }
 
-  private tellVote(to: readonly number[] = this.machine.members): void {
+  private sendVote(to: readonly number[] = this.machine.members): void {
     const { phase, round, vote, machine } = this;
     for (const other of to) {
       if (other !== machine.number) machine.send(other, { type: 'vote', phase, round, ...vote });
@@ -272,16 +292,16 @@ export class Zab<Change> {
   private onVote({ phase, round, epoch, last, id }: Message<Change> & { type: 'vote' }, from: number): void {
     const vote = { epoch, last, id };
     if (this.phase !== 'electing') {
-      if (phase === 'electing') this.tellVote([from]);
+      if (phase === 'electing') this.sendVote([from]);
       return;
     }
     if (phase !== 'electing') {
-      // Whoever comes late joins the leader that there is.
+      // Join the established leader.
       if (phase === 'leading') this.follow(from);
       return;
     }
     if (round < this.round) {
-      this.tellVote([from]);
+      this.sendVote([from]);
       return;
     }
     if (round > this.round) {
@@ -295,10 +315,10 @@ export class Zab<Change> {
   }
 
   private conclude(): void {
-    const { turn, vote: mine } = this;
+    const { generation, vote: mine } = this;
     if (!this.isElected()) return;
     this.machine.after(lastVotesMs, () => {
-      if (turn !== this.turn || mine !== this.vote || !this.isElected()) return;
+      if (generation !== this.generation || mine !== this.vote || !this.isElected()) return;
       if (mine.id === this.machine.number) this.lead();
       else this.follow(mine.id);
     });
@@ -308,17 +328,17 @@ export class Zab<Change> {
     return [...this.votes.values()].filter(({ id }) => id === this.vote.id).length >= this.majority;
   }
 
-  // --- a follower
+  // --- follower
 
   private follow(leader: number): void {
     this.enter('following', leader);
-    this.tell(leader, { type: 'join', accepted: this.accepted });
+    this.sendOnLink(leader, { type: 'join', accepted: this.accepted });
   }
 
   private onLeader(message: Message<Change> & { readonly link: number }): void {
     const { epoch } = message;
     if (epoch < this.accepted) return;
-    this.heardMs = this.machine.nowMs();
+    this.lastContactMs = this.machine.nowMs();
     if (message.type === 'newEpoch') this.promise(epoch);
     else if (message.type === 'sync') this.synchronise(message.after, message.list);
     else if (!this.isSynchronised) return;
@@ -331,25 +351,28 @@ export class Zab<Change> {
     if (this.isSynchronising) return;
     this.epoch = epoch;
     if (epoch > this.accepted) this.hasPromised = true;
-    this.save(epoch > this.accepted ? [{ accepted: epoch }] : [], () => this.tellPromise(this.last));
+    this.save(epoch > this.accepted ? [{ accepted: epoch }] : [], () => this.sendPromise(this.last));
   }
 
-  private tellPromise(last: number): void {
-    this.tell(this.leader, { type: 'promise', isNew: this.hasPromised, current: this.current, last });
+  private sendPromise(last: number): void {
+    this.sendOnLink(this.leader, { type: 'promise', isNew: this.hasPromised, current: this.current, last });
   }
 
-  /** The leader's history replaces its own from where they part; only then does it belong to the new epoch. */
+  /**
+   * Replaces the log from the point where it diverges from the leader's. Only then does the member adopt the
+   * new epoch.
+   */
   private synchronise(after: number, list: readonly Transaction<Change>[]): void {
     if (this.isSynchronising || this.epoch === 0) return;
     const count = this.countUpTo(after);
     const known = this.log[count - 1]?.zxid ?? 0;
     if (known !== after) {
-      // It has never had that one: from the one before, please.
-      this.tellPromise(known);
+      // This log lacks `after`, so request a sync from the preceding zxid.
+      this.sendPromise(known);
       return;
     }
     if (count < this.appliedCount)
-      throw new Error(`a leader cuts ${zxidText(this.applied)}, which was committed`);
+      throw new Error(`the leader truncated ${formatZxid(this.applied)}, which was committed`);
     this.isSynchronising = true;
     this.save([{ cutAfter: after }, ...list, { current: this.epoch }], () => {
       this.isSynchronised = true;
@@ -359,12 +382,12 @@ export class Zab<Change> {
   }
 
   private acknowledge(last: number): void {
-    this.tell(this.leader, { type: 'ack', last, news: this.user.news() });
+    this.sendOnLink(this.leader, { type: 'ack', last, news: this.user.news() });
   }
 
   private onProposal(after: number, list: readonly Transaction<Change>[]): void {
     if (after > this.last) {
-      this.tell(this.leader, { type: 'missing', last: this.last, news: [] });
+      this.sendOnLink(this.leader, { type: 'missing', last: this.last, news: [] });
       return;
     }
     const fresh = list.filter(({ zxid }) => zxid > this.last);
@@ -376,7 +399,7 @@ export class Zab<Change> {
     });
   }
 
-  /** Applies what a majority has, as far as it is here. */
+  /** Applies the committed transactions that this member has. */
   private commit(committed: number): void {
     const count = this.countUpTo(committed);
     while (this.appliedCount < count) this.user.apply(this.log[this.appliedCount++] as Transaction<Change>);
@@ -391,7 +414,7 @@ export class Zab<Change> {
     }
   }
 
-  // --- a leader
+  // --- leader
 
   private lead(): void {
     this.enter('leading', this.machine.number);
@@ -401,14 +424,14 @@ export class Zab<Change> {
 
   private tickLeader(): void {
     const { followers } = this;
-    // Whoever is silent has lost its connection, and comes back with a new one.
-    for (const [from, { heardMs }] of followers) if (this.isOverdue(heardMs)) followers.delete(from);
-    if (followers.size + 1 < this.majority && (this.isServing || this.isOverdue(this.heardMs))) {
+    // Drop silent followers. They rejoin on a new connection.
+    for (const [from, { lastContactMs }] of followers) if (this.isOverdue(lastContactMs)) followers.delete(from);
+    if (followers.size + 1 < this.majority && (this.isServing || this.isOverdue(this.lastContactMs))) {
       this.elect();
       return;
     }
     for (const [to, { acked }] of followers) if (acked !== null && acked < this.last) this.propose(to, acked);
-    this.tellCommitted();
+    this.sendCommit();
     if (this.isServing) this.user.tick();
   }
 
@@ -419,29 +442,29 @@ export class Zab<Change> {
     }
     const follower = this.followers.get(from);
     if (follower?.link !== message.link || message.epoch !== this.epoch) return;
-    follower.heardMs = this.machine.nowMs();
+    follower.lastContactMs = this.machine.nowMs();
     if (message.type === 'promise') this.onPromise(from, follower, message);
     else if (message.type === 'missing') this.propose(from, message.last);
     else if (message.type === 'request') this.order(message.request, message.change);
-    else if (message.type === 'whereTo') this.tell(from, { ...message, type: 'upTo', last: this.last });
+    else if (message.type === 'whereTo') this.sendOnLink(from, { ...message, type: 'upTo', last: this.last });
     else if (message.type === 'ack') {
-      this.user.heard(message.news);
+      this.user.onPiggyback(message.news);
       follower.acked = Math.max(follower.acked ?? 0, message.last);
       this.tally();
     }
   }
 
   private onJoin(from: number, link: number, accepted: number): void {
-    const heardMs = this.machine.nowMs();
+    const lastContactMs = this.machine.nowMs();
     const known = this.followers.get(from);
-    if (known?.link === link) known.heardMs = heardMs;
-    else this.followers.set(from, { link, heardMs, from: null, acked: null });
+    if (known?.link === link) known.lastContactMs = lastContactMs;
+    else this.followers.set(from, { link, lastContactMs, from: null, acked: null });
     this.joined.set(from, accepted);
     if (this.epoch === 0) this.discover();
-    else this.tell(from, { type: 'newEpoch' });
+    else this.sendOnLink(from, { type: 'newEpoch' });
   }
 
-  /** The new epoch is higher than any that a majority has promised. */
+  /** Once a majority has joined, picks an epoch higher than any that they have accepted. */
   private discover(): void {
     if (this.joined.size < this.majority) return;
     this.epoch = Math.max(...this.joined.values()) + 1;
@@ -449,7 +472,7 @@ export class Zab<Change> {
       this.promised.add(this.machine.number);
       this.begin();
     });
-    for (const to of this.followers.keys()) this.tell(to, { type: 'newEpoch' });
+    for (const to of this.followers.keys()) this.sendOnLink(to, { type: 'newEpoch' });
   }
 
   private onPromise(
@@ -463,7 +486,7 @@ export class Zab<Change> {
       return;
     }
     if (!isNew) return;
-    // The election saw to it that this is rare: votes get old.
+    // The follower has a newer history. This is rare, and happens when the election used stale votes.
     if (isNewer({ epoch: current, last, id: 0 }, { ...this.ownVote(), id: 0 })) this.elect();
     else {
       this.promised.add(from);
@@ -471,7 +494,10 @@ export class Zab<Change> {
     }
   }
 
-  /** With a majority's promises no older leader can commit anything: its own history is the history. */
+  /**
+   * Starts synchronisation once a majority has promised. No older leader can commit after that, so this
+   * leader's log is authoritative.
+   */
   private begin(): void {
     if (this.promised.size < this.majority || this.isSynchronising) return;
     this.isSynchronising = true;
@@ -486,11 +512,11 @@ export class Zab<Change> {
 
   private bringUpToDate(to: number, last: number): void {
     const count = this.countUpTo(last);
-    this.tell(to, { type: 'sync', after: this.log[count - 1]?.zxid ?? 0, list: this.log.slice(count) });
+    this.sendOnLink(to, { type: 'sync', after: this.log[count - 1]?.zxid ?? 0, list: this.log.slice(count) });
   }
 
   private propose(to: number, after: number): void {
-    this.tell(to, { type: 'propose', after, list: this.log.slice(this.countUpTo(after)) });
+    this.sendOnLink(to, { type: 'propose', after, list: this.log.slice(this.countUpTo(after)) });
   }
 
   private order(request: string, change: Change): void {
@@ -512,29 +538,32 @@ export class Zab<Change> {
     if (committed <= this.committed) return;
     this.committed = committed;
     this.commit(committed);
-    this.tellCommitted();
+    this.sendCommit();
   }
 
-  private tellCommitted(): void {
+  private sendCommit(): void {
     const { committed } = this;
     if (committed < 0) return;
     for (const [to, { acked }] of this.followers)
-      if (acked !== null) this.tell(to, { type: 'commit', committed });
+      if (acked !== null) this.sendOnLink(to, { type: 'commit', committed });
   }
 
-  // --- what a member asks for
+  // --- application interface
 
-  /** Has the leader order a change. `request` comes back with it, if it ever does. */
+  /** Submits a change to the leader. If it commits, the applied transaction carries `request`. */
   submit(request: string, change: Change): void {
     if (this.phase === 'leading') this.order(request, change);
-    else this.tell(this.leader, { type: 'request', request, change });
+    else this.sendOnLink(this.leader, { type: 'request', request, change });
   }
 
-  /** Calls back when all is applied here that the leader knows of. It trusts the leader's belief to lead. */
+  /**
+   * Calls `done` once this member has applied the leader's whole log. The leader does not confirm that it
+   * still leads.
+   */
   catchUp(request: string, done: () => void): void {
     this.waiting.set(request, { zxid: Infinity, done });
     if (this.phase === 'leading') this.reach(request, this.last);
-    else this.tell(this.leader, { type: 'whereTo', request, last: 0 });
+    else this.sendOnLink(this.leader, { type: 'whereTo', request, last: 0 });
   }
 
   private reach(request: string, zxid: number): void {
@@ -549,10 +578,10 @@ function isNewer(a: Vote, b: Vote): boolean {
   return (a.epoch - b.epoch || a.last - b.last || a.id - b.id) > 0;
 }
 
-/** Null for what a crash has torn. */
-function lineOf<Change>(text: string): Line<Change> | null {
+/** Parses a log line. Returns null if a crash tore it. */
+function lineOf<Change>(text: string): LogRecord<Change> | null {
   try {
-    return JSON.parse(text) as Line<Change>;
+    return JSON.parse(text) as LogRecord<Change>;
   } catch {
     return null;
   }

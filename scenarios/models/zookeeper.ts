@@ -1,16 +1,23 @@
 /**
- * A server of ZooKeeper: a tree of nodes that all members hold, sessions of clients, and watches.
+ * A ZooKeeper server: a replicated tree of nodes, with client sessions and watches.
  *
- *     create, set, delete     through the leader, in one order for all (zab.ts); answered when this server has applied them
- *     get, children           from this server's own tree, which may be behind: sequential consistency
- *     sync                    waits until this server has what the leader has
+ *     create, set, delete     ordered by the leader (zab.ts); the server responds after applying them
+ *     get, children           served from the local tree, which may lag (sequential consistency)
+ *     sync                    waits until this server has caught up with the leader
  *
- * Promised: changes are linearizable, and no client goes back behind what it saw: it names the last zxid that it heard of, and a server that is
- * behind sends it away. Not promised: that a read shows the latest change. A watch is told once, before its client can read anything newer;
- * what changes until the next read is not told.
+ * Guaranteed: writes are linearizable, and a client's reads never go back in time. The client sends the last
+ * zxid that it saw, and a server that is behind rejects the request. Not guaranteed: that a read returns the
+ * latest write.
  *
- * Different from the original: no access lists and no `multi`; a client asks for its events (`wait`), for servers here only answer; a watch
- * ends when its server loses the leader, and clients read again, which the original's library does for them.
+ * A watch fires once, before its client can read newer data. Changes between that event and the next read are
+ * not reported.
+ *
+ * Differences from ZooKeeper:
+ *
+ * - There are no ACLs and no `multi`.
+ * - Clients poll for events with `wait`, because simulated servers only respond to requests.
+ * - Watches are dropped when the server loses its leader, and clients must read again. ZooKeeper's client
+ *   library restores them automatically.
  */
 import type { NodeState, Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 import { refused } from '../../sim/run/clients.ts';
@@ -22,49 +29,52 @@ export type Change =
       readonly op: 'create';
       readonly path: string;
       readonly data?: string;
-      /** It ends with its session. */
+      /** The node is deleted when its session ends. */
       readonly isEphemeral?: boolean;
-      /** Its name gets a number of ten digits that grows under its parent. */
+      /** Appends a ten-digit counter, kept per parent, to the name. */
       readonly isSequential?: boolean;
     }
-  /** With a version: only if the node has it. */
+  /** If `version` is given, the node must have that version. */
   | { readonly op: 'set'; readonly path: string; readonly data: string; readonly version?: number }
   | { readonly op: 'delete'; readonly path: string; readonly version?: number }
   | { readonly op: 'open'; readonly timeoutMs: number }
   | { readonly op: 'close' };
 
-export type Question =
+export type Query =
   | { readonly op: 'get'; readonly path: string; readonly watch?: boolean }
   | { readonly op: 'children'; readonly path: string; readonly watch?: boolean }
   | { readonly op: 'sync' }
-  /** For events of its watches, for so long at most. It keeps the session alive, too. */
+  /** Waits up to `forMs` for watch events. Also keeps the session alive. */
   | { readonly op: 'wait'; readonly forMs: number };
 
-/** What a read shows of a node: `changed` is the zxid of its last change. */
-export interface Seen {
+/** The result of reading a node. `changed` is the zxid of its last change. */
+export interface NodeData {
   readonly data: string;
   readonly version: number;
   readonly changed: number;
 }
 
-export type Request = (Change | Question) & {
-  /** 0 or absent: none. */
+export type Request = (Change | Query) & {
+  /** 0 or absent means no session. */
   readonly session?: number;
-  /** The highest zxid that the client has been answered at. */
+  /** The highest zxid that the client has seen in a response. */
   readonly seen?: number;
 };
 
-/** `value`: a path, a version, a session, a node's content, names; null for a node that is not there. */
+/**
+ * Depending on the request, `value` is a path, version, session id, `NodeData` or list of children. It is
+ * null if the node does not exist.
+ */
 export interface Reply {
   readonly zxid: number;
-  /** What its watches saw since the last reply. */
+  /** The session's watch events since the last reply. */
   readonly events: readonly string[];
   readonly value?: unknown;
   readonly error?: string;
 }
 
 type Result = Pick<Reply, 'value' | 'error'>;
-type Reading = Extract<Question, { readonly path: string }>;
+type Reading = Extract<Query, { readonly path: string }>;
 type Ordered = Change & { readonly session: number };
 
 interface Node {
@@ -86,12 +96,12 @@ const newNode = (data: string, owner: number, changed: number): Node => ({
   created: 0,
 });
 
-/** The same changes make the same tree, on every machine. */
+/** The replicated state machine. It is deterministic: the same changes produce the same tree. */
 export class Tree {
   readonly nodes = new Map<string, Node>([['/', newNode('', 0, 0)]]);
-  /** With their timeouts. */
+  /** The timeout of each session, in ms. */
   readonly sessions = new Map<number, number>();
-  /** What a watch can see: `data /x`, `children /`. */
+  /** Called with the watch key of each change, such as `data /x` or `children /`. */
   private readonly onTouched: (what: string) => void;
 
   constructor(onTouched: (what: string) => void) {
@@ -149,30 +159,33 @@ export class Tree {
   }
 }
 
-type Answer = (response: unknown) => void;
+type Respond = (response: unknown) => void;
 
 export class Server implements Program {
-  /** After each change that it applied: a number that stands for the whole history up to there. */
+  /** A running hash of the history, with one element per applied change. */
   readonly history: number[] = [];
   private readonly machine: Machine;
   private readonly zab: Zab<Ordered>;
   private readonly tree = new Tree((what) => this.fire(what));
   private requests = 0;
-  private readonly answers = new Map<string, (result: Result) => void>();
+  private readonly pendingWrites = new Map<string, (result: Result) => void>();
   private readonly name: string;
 
-  /** By what they watch. */
+  /** The watching sessions, by watch key. */
   private readonly watches = new Map<string, Set<number>>();
   private readonly events = new Map<number, string[]>();
   private readonly waiting = new Map<number, () => void>();
 
-  /** Sessions heard of here since the last acknowledgement; and, at the leader, when each was last heard of. */
+  /**
+   * `news` holds the sessions active here since the last acknowledgement. On the leader, `lastSeenMs` holds
+   * each session's last activity.
+   */
   private readonly news = new Set<number>();
-  private readonly heardMs = new Map<number, number>();
+  private readonly lastSeenMs = new Map<number, number>();
 
   constructor(machine: Machine) {
     this.machine = machine;
-    // A late answer to a request before a restart must not be taken for that of a new one.
+    // Make request ids unique across restarts, so that an old transaction is not matched to a new request.
     this.name = `${machine.number}.${machine.random.between(1, 2 ** 30)}`;
     this.zab = new Zab(machine, {
       apply: (transaction) => this.apply(transaction),
@@ -181,9 +194,9 @@ export class Server implements Program {
         this.news.clear();
         return news;
       },
-      heard: (sessions) => this.hear(sessions),
+      onPiggyback: (sessions) => this.touchSessions(sessions),
       tick: () => this.expire(),
-      moved: () => this.disconnect(),
+      onLeaderChange: () => this.disconnect(),
     });
   }
 
@@ -191,25 +204,25 @@ export class Server implements Program {
     this.zab.onMessage(message as Parameters<Zab<Ordered>['onMessage']>[0], from);
   }
 
-  onRequest(data: unknown, answer: Answer): void {
+  onRequest(data: unknown, respond: Respond): void {
     const request = data as Request;
     const { session = 0, seen = 0 } = request;
     if (!this.zab.isServing || seen > this.zab.applied) {
-      answer(refused);
+      respond(refused);
       return;
     }
     if (session !== 0) this.touch(session);
     const reply = (result: Result): void => {
       const events = this.events.get(session) ?? [];
       this.events.delete(session);
-      answer({ zxid: this.zab.applied, events, ...result });
+      respond({ zxid: this.zab.applied, events, ...result });
     };
     const id = `${this.name}.${++this.requests}`;
     if (request.op === 'sync') this.zab.catchUp(id, () => reply({}));
     else if (request.op === 'wait') this.wait(session, request.forMs, reply);
     else if (request.op === 'get' || request.op === 'children') reply(this.read(request, session));
     else {
-      this.answers.set(id, reply);
+      this.pendingWrites.set(id, reply);
       this.zab.submit(id, { ...request, session });
     }
   }
@@ -229,15 +242,15 @@ export class Server implements Program {
 
   private apply({ zxid, request, change }: Transaction<Ordered>): void {
     const result = this.tree.apply(change, zxid);
-    this.history.push(mixed(this.history.at(-1) ?? 0, `${zxid} ${request}`));
-    if (change.op === 'open') this.heardMs.set(zxid, this.machine.nowMs());
-    this.answers.get(request)?.(result);
-    this.answers.delete(request);
+    this.history.push(extendHash(this.history.at(-1) ?? 0, `${zxid} ${request}`));
+    if (change.op === 'open') this.lastSeenMs.set(zxid, this.machine.nowMs());
+    this.pendingWrites.get(request)?.(result);
+    this.pendingWrites.delete(request);
   }
 
-  /** Its clients' connections end. */
+  /** Drops all client connections. */
   private disconnect(): void {
-    for (const each of [this.answers, this.watches, this.events, this.waiting, this.heardMs]) each.clear();
+    for (const each of [this.pendingWrites, this.watches, this.events, this.waiting, this.lastSeenMs]) each.clear();
   }
 
   // --- watches
@@ -252,46 +265,49 @@ export class Server implements Program {
   }
 
   private wait(session: number, forMs: number, reply: (result: Result) => void): void {
-    const tell = (): void => {
-      if (this.waiting.get(session) !== tell) return;
+    const flush = (): void => {
+      if (this.waiting.get(session) !== flush) return;
       this.waiting.delete(session);
       reply({});
     };
-    this.waiting.set(session, tell);
-    if (this.events.has(session)) tell();
-    else this.machine.after(forMs, tell);
+    this.waiting.set(session, flush);
+    if (this.events.has(session)) flush();
+    else this.machine.after(forMs, flush);
   }
 
   // --- sessions
 
   private touch(session: number): void {
-    if (this.zab.phase === 'leading') this.hear([session]);
+    if (this.zab.phase === 'leading') this.touchSessions([session]);
     else this.news.add(session);
   }
 
-  private hear(sessions: readonly number[]): void {
-    for (const session of sessions) this.heardMs.set(session, this.machine.nowMs());
+  private touchSessions(sessions: readonly number[]): void {
+    for (const session of sessions) this.lastSeenMs.set(session, this.machine.nowMs());
   }
 
-  /** Through the log: all members see it end at the same place. A new leader gives everybody the whole time again. */
+  /**
+   * Expires sessions through the log, so that all members see the expiry at the same point. A new leader
+   * restarts every session's timeout.
+   */
   private expire(): void {
     const nowMs = this.machine.nowMs();
     for (const [session, timeoutMs] of this.tree.sessions) {
-      const heardMs = this.heardMs.get(session);
-      if (heardMs === undefined) this.heardMs.set(session, nowMs);
-      else if (nowMs - heardMs > timeoutMs) this.zab.submit(`expired ${session}`, { op: 'close', session });
+      const lastSeenMs = this.lastSeenMs.get(session);
+      if (lastSeenMs === undefined) this.lastSeenMs.set(session, nowMs);
+      else if (nowMs - lastSeenMs > timeoutMs) this.zab.submit(`expired ${session}`, { op: 'close', session });
     }
   }
 }
 
 /** FNV-1a. */
-function mixed(hash: number, text: string): number {
+function extendHash(hash: number, text: string): number {
   let next = hash;
   for (let i = 0; i < text.length; i++) next = Math.imul(next ^ text.charCodeAt(i), 16777619);
   return next >>> 0;
 }
 
-/** What all members applied is the beginning of one history. */
+/** Checks that, for any two members, one's applied history is a prefix of the other's. */
 export function oneHistory(machines: readonly NodeState[]): StructuredMessage | null {
   const running = machines.filter(({ program }) => program instanceof Server);
   for (const a of running) {
@@ -301,7 +317,7 @@ export function oneHistory(machines: readonly NodeState[]): StructuredMessage | 
       if (b.number > a.number && one[at] !== other[at])
         return msg(
           'zookeeper/histories-differ',
-          'n{first} and n{second} applied different changes: they part at change {change}',
+          'the histories applied by n{first} and n{second} diverge at change {change}',
           { first: a.number, second: b.number, change: one.findIndex((each, i) => each !== other[i]) + 1 },
         );
     }
@@ -309,10 +325,10 @@ export function oneHistory(machines: readonly NodeState[]): StructuredMessage | 
   return null;
 }
 
-/** When all is quiet, nobody is behind. */
+/** Checks that all members have applied the same number of changes at the end of the run. */
 export function sameTree(machines: readonly NodeState[]): StructuredMessage | null {
   const lengths = machines.map(({ program }) => (program instanceof Server ? program.history.length : 0));
   return new Set(lengths).size === 1
     ? null
-    : msg('zookeeper/not-converged', 'the machines applied {counts} changes', { counts: lengths.join(', ') });
+    : msg('zookeeper/not-converged', 'the machines applied different numbers of changes: {counts}', { counts: lengths.join(', ') });
 }

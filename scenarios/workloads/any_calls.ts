@@ -1,11 +1,16 @@
 /**
- * Clients that use all of etcd's API, as its tables declare it: reads in pages, sorted and filtered, compares of ranges, puts that keep a value or a
- * lease, renewals that come late, users, roles and permissions, watches from the past, now and the future.
+ * Clients that exercise the whole etcd API with requests generated from its schema:
  *
- * They are no stories of their own. In every story with ordinary traffic (`registers`, `etcdTraffic`) each client draws from the seed whether it does
- * this instead, `anyCallsPer100` says how often. A story whose meaning lies in what exactly its clients do has a workload of its own, and stays as
- * it is written. What they write are keys of their own, few and close together, so that they meet; they read and watch those of others, too. Their
- * answers are judged by what every history is held to (sim/checkers).
+ * - paged, sorted and filtered reads, and compares over ranges
+ * - puts that keep the value or the lease, and late lease renewals
+ * - users, roles and permissions
+ * - watches from past, current and future revisions
+ *
+ * This is not a scenario of its own. In `registers` and `etcdTraffic`, each client runs it instead with a
+ * probability of `anyCallsPer100` percent. Scenarios with custom workloads are unaffected.
+ *
+ * These clients write a few keys of their own, so that they conflict, and also read and watch other clients'
+ * keys. The general history checkers (sim/checkers) verify the responses.
  */
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
@@ -27,7 +32,10 @@ import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traf
 
 type Mix = Weights<RequestKind | 'watch' | 'auth'>;
 
-/** Not among them: what stops members or shuts others out (members, alarms, auth as a whole), and what every story may not bear. */
+/**
+ * Omits requests that could stop members or lock out other clients: membership changes, alarms and enabling
+ * auth.
+ */
 const everything: Mix = {
   put: 20,
   range: 22,
@@ -47,39 +55,42 @@ const everything: Mix = {
 };
 
 /**
- * Who does everything has little of anything. Some clients do one thing, and come to have dozens of watches or leases: only then have a member's tree
- * of ranges and its heap of times levels (Groce et al. 2012, Swarm Testing).
+ * Specialized mixes (Groce et al. 2012, Swarm Testing). A client that does everything accumulates little of
+ * anything. Only one with dozens of watches or leases makes a member's interval tree and expiry heap deep.
  */
 const manyWatches: Mix = { watch: 3, put: 1 };
 const manyLeases: Mix = { lease_grant: 5, lease_revoke: 2, put: 1 };
-/** Its txns only read: those take no way through the log, and hardly any that is drawn is one. */
+/** Read-only txns bypass the log, and a random txn is almost never read-only. */
 const manyReads: Mix = { txn: 3, put: 1 };
 const mixes = [manyWatches, manyLeases, manyReads, ...Array.from({ length: 7 }, () => everything)];
 const manyMax = 24;
 
-/** What gives rights comes more often than what takes them, so that some add up. */
-const givingKinds: readonly RequestKind[] = [
+/** Grants are drawn more often than revocations, so that permissions accumulate. */
+const grantKinds: readonly RequestKind[] = [
   'user_add',
   'role_add',
   'user_grant_role',
   'role_grant_permission',
 ];
 
-/** Users, roles and their permissions, which can be had and changed while auth is off. */
+/** Requests on users, roles and permissions. They also work while auth is disabled. */
 export const authKinds: readonly RequestKind[] = [
   ...requestKinds.filter(
     (kind) => isAuthRequest({ kind }) && kind !== 'auth_enable' && kind !== 'auth_disable',
   ),
-  ...givingKinds,
-  ...givingKinds.slice(2),
+  ...grantKinds,
+  ...grantKinds.slice(2),
   ...Array.from({ length: 6 }, () => 'role_grant_permission' as const),
 ];
 
 const ttlSecondsMax = 5;
-/** Ids of a client's own leases begin at its number times this. */
+/** A client's lease ids start at its number times this. */
 const leasesPerClient = 1000;
 
-/** The workload, of whose clients some do this instead. */
+/**
+ * Wraps `workload` so that each client, with a probability of `anyCallsPer100` percent, sends random API
+ * requests instead.
+ */
 export function amongAnyCalls(options: TrafficOptions, workload: Workload): Workload {
   return (client) =>
     client.random.fork('any calls').chance(options.anyCallsPer100, 100)
@@ -94,14 +105,14 @@ class AnyCalls extends Traffic {
   private readonly watchesMax =
     this.mix === manyWatches ? manyMax : this.random.fork('watches').pick([3, 3, 16]);
   private leases = 0;
-  /** The last lease that it was granted, and when that ends unless it is renewed. */
+  /** The last lease granted to this client, and when it expires without a renewal. */
   private lease: { readonly id: LeaseId; endNs: number } | null = null;
   private readonly values = [bytes('0'), bytes('1')];
 
   protected *next(): Script {
     const drawn = pickWeighted(this.random, this.mix);
     if (drawn === 'watch') yield* this.watch();
-    else yield* this.ask(drawn === 'auth' ? this.random.pick(authKinds) : drawn);
+    else yield* this.sendRequest(drawn === 'auth' ? this.random.pick(authKinds) : drawn);
   }
 
   private options(): AnyRequestOptions {
@@ -116,9 +127,9 @@ class AnyCalls extends Traffic {
     return { revision, compacted, values, leases };
   }
 
-  private *ask(kind: RequestKind): Script {
+  private *sendRequest(kind: RequestKind): Script {
     const { etcd } = this;
-    // A new value among the last ones: some writes are told apart by their revisions alone.
+    // Keep only the last two values, so that some writes differ only in their revisions.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
     const drawn = this.withLease(anyClientRequest(this.random, { kinds: [kind], ...this.options() }));
@@ -128,7 +139,7 @@ class AnyCalls extends Traffic {
     const outcome = yield* etcd.call(request);
     if (outcome.status !== 'ok') return;
     const { response } = outcome;
-    this.heard(revisionOf(response) ?? 0);
+    this.observeRevision(revisionOf(response) ?? 0);
     if (request.kind === 'compact') this.compacted = Math.max(this.compacted, request.compact.revision);
     if (response.kind === 'lease_grant') {
       const { ID: id, TTL } = response.lease_grant;
@@ -147,7 +158,9 @@ class AnyCalls extends Traffic {
     return { kind: 'txn', txn: { compare, success: success.map(read), failure: failure.map(read) } };
   }
 
-  /** Most leases are new and end soon. */
+  /**
+   * Adjusts lease requests so that most grants create a new, short lease and most renewals name the last one.
+   */
   private withLease(request: ClientRequest): ClientRequest {
     const { random, client } = this;
     if (request.kind === 'lease_keep_alive' && this.lease !== null && random.chance(3, 4))
@@ -163,7 +176,7 @@ class AnyCalls extends Traffic {
     return { kind: 'lease_grant', lease_grant: { TTL, ID } };
   }
 
-  /** Until its lease is about to end, or just has: what is renewed then may be on its way out. */
+  /** Sleeps until around the lease's expiry, so that the renewal races with the revoke. */
   private *untilLate(): Script {
     const { lease, random, client } = this;
     if (lease === null) return;
@@ -172,14 +185,17 @@ class AnyCalls extends Traffic {
     if (waitMs > 0 && waitMs < 2000) yield* client.sleep(waitMs);
   }
 
-  /** Opens one, asks one how far it is, or ends one. What they hear is written down, whether it is read or not. */
+  /**
+   * Opens a watch, requests progress on one, or cancels one. Responses are recorded in the history even if
+   * they are not read.
+   */
   private *watch(): Script {
     const { etcd, random, watches } = this;
     if (watches.length < this.watchesMax && random.chance(this.watchesMax - 1, this.watchesMax + 1)) {
       const request = anyWatchRequest(random, this.options());
       if (request.kind !== 'create') return;
       const { watch_id: _, ...create } = request.create;
-      // Some begin when much more has happened: until then they hear nothing, wherever they go on.
+      // Some watches start at a future revision, and must stay silent until then even after a failover.
       const isLater = random.chance(1, 4);
       const start = isLater ? { start_revision: this.lastRevision + random.between(5, 100) } : {};
       const range = this.mix === manyWatches ? someRange(random) : {};
@@ -191,15 +207,15 @@ class AnyCalls extends Traffic {
     const watch = watches[at] as WatchHandle;
     const isOver = random.chance(this.watchesMax, this.watchesMax + 9);
     if (!isOver) yield* watch.progress();
-    const heard = yield* watch.next(random.between(1, 40));
-    if (heard?.kind === 'compacted') this.compacted = Math.max(this.compacted, heard.compactRevision);
-    if (!isOver && heard?.kind !== 'compacted' && heard?.kind !== 'canceled') return;
+    const received = yield* watch.next(random.between(1, 40));
+    if (received?.kind === 'compacted') this.compacted = Math.max(this.compacted, received.compactRevision);
+    if (!isOver && received?.kind !== 'compacted' && received?.kind !== 'canceled') return;
     yield* watch.cancel();
     watches.splice(at, 1);
   }
 }
 
-/** One of many that differ, and that hold some of the keys from a to f. */
+/** Returns one of many overlapping ranges over the keys a to f. */
 function someRange(random: RandomStream): { key: ByteString; range_end: ByteString } {
   const low = random.below(6);
   const bound = (at: number): ByteString => bytes('abcdefg'.charAt(at) + random.pick(['', '0', '1']));

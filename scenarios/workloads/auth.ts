@@ -1,6 +1,7 @@
 /**
- * Users whose permissions change all the time, and who try what they may and may not do, on all the ways that there are to a key.
- * `judgeAuth` holds every attempt against the permissions of its time.
+ * An auth workload: permissions change constantly, while users try permitted and forbidden requests through
+ * every API that reaches a key. `checkAuthAttempts` compares each attempt with the permissions in effect at
+ * the time.
  */
 import { errors } from '../../core/api/errors.ts';
 import type { RequestOp, TxnRequest, TxnResponse } from '../../core/api/kv.ts';
@@ -22,7 +23,7 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
-/** They lie before all keys on which `meddle` gives permissions. */
+/** These keys sort before every key on which `randomAuthChanges` grants permissions. */
 const guardedKeys = ['Left', 'Right'] as const;
 export const userPassword = bytes('secret');
 const userOf = (client: number): string => `user${client}`;
@@ -31,36 +32,39 @@ const roleOf = (client: number): string => `role${client}`;
 export const authWindDownMs = 30_000;
 
 interface AuthChurnOptions {
-  /** Users also try to get at what is not theirs in ways that are less plain than a get or a put. */
+  /** Users also try indirect access: open ranges, watches, previous values and nested txns. */
   readonly trespass: boolean;
-  /** When the load has ended, root leaves auth on for so long. */
+  /** How long root keeps auth enabled after the load ends. */
   readonly quietMs: number;
 }
 
-/** Who comes and goes: as a user that root adds, changes and deletes, or as the regular, whose password root changes all the time. */
+/**
+ * The client that keeps signing in as different users: ones that root creates and deletes, or `regular`,
+ * whose password root keeps changing.
+ */
 const guest = 5;
 const regular = bytes('regular');
 const passwords = ['secret', 'other', ''].map(bytes);
-/** He may write more than he may read, and read what has a gap. */
+/** The user `regular` may write more than it may read, and its readable range has a gap. */
 const regularsRights = [
   { permType: 'WRITE', key: bytes('a'), range_end: bytes('g') },
   { permType: 'READ', key: bytes('a'), range_end: bytes('b') },
   { permType: 'READ', key: bytes('c'), range_end: bytes('e') },
 ] as const;
 
-/** A lease that outlasts the run, with a key that no role ever has. */
+/** A lease that outlasts the run, attached to a key that no role may access. */
 const rootsLease = 777n;
 const rootsKey = bytes('Own');
 
-/** What no user may have done. None of it does harm once auth is off. */
-const rootsAlone: readonly ClientRequest[] = [
+/** Requests that only root may make. All are harmless once auth is disabled. */
+const rootOnlyRequests: readonly ClientRequest[] = [
   { kind: 'lease_revoke', lease_revoke: { ID: rootsLease } },
   { kind: 'lease_keep_alive', lease_keep_alive: { ID: rootsLease } },
   { kind: 'lease_time_to_live', lease_time_to_live: { ID: rootsLease, keys: true } },
   { kind: 'lease_leases', lease_leases: {} },
   ...guardedKeys.flatMap((key): ClientRequest[] => {
     const put = { kind: 'put', put: { key: bytes(key), value: rootsKey, lease: rootsLease } } as const;
-    // He may have its first key, and no role has the rest.
+    // A user may have access to the first key of this range, but never to the rest.
     const span = { key: bytes(key), range_end: bytes(`${key}z`) };
     const removal = { kind: 'delete_range', delete_range: span } as const;
     const compare = [{ target: 'VERSION', result: 'EQUAL', version: 0, ...span }] as const;
@@ -74,73 +78,76 @@ const rootsAlone: readonly ClientRequest[] = [
 ];
 
 /**
- * The first client is root and gives and takes permissions; the others try what they may, and what they may not. Root also changes other users and
- * roles in any way that there is. What comes of that is judged as in every history (sim/services/etcd/checkers/auth.ts).
+ * The first client is root, and grants and revokes permissions. The others try permitted and forbidden
+ * requests. Root also makes random changes to other users and roles, which sim/services/etcd/checkers/auth.ts
+ * verifies.
  */
 export function authChurn(options: Partial<AuthChurnOptions> = {}): Workload {
   const { trespass = false, quietMs = 0 } = options;
   return (client) => {
-    if (client.number === 1) return rule(client, quietMs);
-    return client.number === guest ? visit(client) : obey(client, trespass);
+    if (client.number === 1) return runRoot(client, quietMs);
+    return client.number === guest ? runGuest(client) : runUser(client, trespass);
   };
 }
 
 /**
- * Until it is done: doing it twice is refused, which is as good. Returns whether an attempt was left without an answer: a member that is cut off
- * may hold it back, and it is done once more, at any time.
+ * Retries until the request has taken effect. An error such as "already exists" counts as success.
+ *
+ * Returns true if an attempt had an unknown outcome. A partitioned member may still hold that attempt, which
+ * can take effect at any later time.
  */
-function* surely(client: WorkloadClient, request: ClientRequest): Script<boolean> {
-  for (let lingers = false; ;) {
+function* callUntilDone(client: WorkloadClient, request: ClientRequest): Script<boolean> {
+  for (let mayBePending = false; ;) {
     const done = yield* client.etcd.call(request);
-    if (done.status === 'ok') return lingers;
-    if (/already|is not granted|not enabled|not found/.test(done.message)) return lingers;
-    // An attempt before has switched auth on, and nobody has signed in yet.
-    if (request.kind === 'auth_enable' && done.message === errors.userEmpty.message) return lingers;
-    lingers ||= done.status === 'unknown';
+    if (done.status === 'ok') return mayBePending;
+    if (/already|is not granted|not enabled|not found/.test(done.message)) return mayBePending;
+    // An earlier attempt enabled auth, and this client has not signed in yet.
+    if (request.kind === 'auth_enable' && done.message === errors.userEmpty.message) return mayBePending;
+    mayBePending ||= done.status === 'unknown';
     yield* client.sleep(100);
   }
 }
 
-/** Root, the users with a role each, the regular, and root's lease; then auth is switched on. */
-function* establish(client: WorkloadClient, name: ByteString, users: readonly number[]): Script {
-  yield* surely(client, { kind: 'user_add', user_add: { name, password: userPassword } });
-  yield* surely(client, { kind: 'role_add', role_add: { name } });
-  yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
+/** Creates root, the users with one role each, `regular` and root's lease, then enables auth. */
+function* setUpAuth(client: WorkloadClient, name: ByteString, users: readonly number[]): Script {
+  yield* callUntilDone(client, { kind: 'user_add', user_add: { name, password: userPassword } });
+  yield* callUntilDone(client, { kind: 'role_add', role_add: { name } });
+  yield* callUntilDone(client, { kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
   for (const number of users) {
     const [user, role] = [bytes(userOf(number)), bytes(roleOf(number))];
-    yield* surely(client, { kind: 'user_add', user_add: { name: user, password: userPassword } });
-    yield* surely(client, { kind: 'role_add', role_add: { name: role } });
-    yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user, role } });
+    yield* callUntilDone(client, { kind: 'user_add', user_add: { name: user, password: userPassword } });
+    yield* callUntilDone(client, { kind: 'role_add', role_add: { name: role } });
+    yield* callUntilDone(client, { kind: 'user_grant_role', user_grant_role: { user, role } });
   }
-  yield* surely(client, { kind: 'user_add', user_add: { name: regular, password: userPassword } });
-  yield* surely(client, { kind: 'role_add', role_add: { name: regular } });
-  yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user: regular, role: regular } });
+  yield* callUntilDone(client, { kind: 'user_add', user_add: { name: regular, password: userPassword } });
+  yield* callUntilDone(client, { kind: 'role_add', role_add: { name: regular } });
+  yield* callUntilDone(client, { kind: 'user_grant_role', user_grant_role: { user: regular, role: regular } });
   for (const perm of regularsRights)
-    yield* surely(client, { kind: 'role_grant_permission', role_grant_permission: { name: regular, perm } });
-  yield* surely(client, { kind: 'lease_grant', lease_grant: { ID: rootsLease, TTL: 3600 } });
-  yield* surely(client, { kind: 'put', put: { key: rootsKey, value: name, lease: rootsLease } });
-  yield* surely(client, { kind: 'auth_enable', auth_enable: {} });
+    yield* callUntilDone(client, { kind: 'role_grant_permission', role_grant_permission: { name: regular, perm } });
+  yield* callUntilDone(client, { kind: 'lease_grant', lease_grant: { ID: rootsLease, TTL: 3600 } });
+  yield* callUntilDone(client, { kind: 'put', put: { key: rootsKey, value: name, lease: rootsLease } });
+  yield* callUntilDone(client, { kind: 'auth_enable', auth_enable: {} });
 }
 
-function* rule(client: WorkloadClient, quietMs: number): Script {
+function* runRoot(client: WorkloadClient, quietMs: number): Script {
   const { etcd, random } = client;
   const users = Array.from({ length: 6 }, (_, i) => i + 2);
   const name = bytes('root');
-  yield* establish(client, name, users);
+  yield* setUpAuth(client, name, users);
   while ((yield* etcd.authenticate(name, userPassword)).status !== 'ok') yield* client.sleep(100);
   client.note('ruled', {});
   while (!client.over) {
     yield* client.sleep(random.between(50, 400));
-    if (random.chance(1, 2)) yield* meddle(client, random.pick(users));
+    if (random.chance(1, 2)) yield* randomAuthChanges(client, random.pick(users));
     else yield* change(client, random.pick(users), random.pick(guardedKeys), random.chance(1, 2));
     const password = random.pick(passwords);
     yield* etcd.call({ kind: 'user_change_password', user_change_password: { name: regular, password } });
   }
   if (quietMs > 0) yield* client.sleep(quietMs);
-  // The rest of the run asks without a name, and may do everything.
+  // Disable auth, because the recovery phase sends unauthenticated requests.
   const callNs = yield* etcd.now();
-  client.note('abdicates', {});
-  yield* surely(client, { kind: 'auth_disable', auth_disable: {} });
+  client.note('auth-disabling', {});
+  yield* callUntilDone(client, { kind: 'auth_disable', auth_disable: {} });
   const returnNs = yield* etcd.now();
   for (const number of users) {
     for (const key of guardedKeys)
@@ -148,15 +155,18 @@ function* rule(client: WorkloadClient, quietMs: number): Script {
   }
 }
 
-/** Any change, or a look at one, of users and roles who are nobody in particular; or one of these roles for somebody who is. */
-function* meddle({ etcd, random }: WorkloadClient, somebody: number): Script {
+/**
+ * Sends random auth requests about other users and roles, then grants or revokes one of those roles for the
+ * user `target`.
+ */
+function* randomAuthChanges({ etcd, random }: WorkloadClient, target: number): Script {
   for (let count = random.between(1, 4); count > 0; count--) {
     const request = anyClientRequest(random, { kinds: authKinds });
     const isOwn =
       request.kind === 'user_change_password' && request.user_change_password.name === bytes('root');
     if (!isOwn) yield* etcd.call(request);
   }
-  const user = bytes(userOf(somebody));
+  const user = bytes(userOf(target));
   const role = bytes(random.pick(['r1', 'r2']));
   yield* etcd.call(
     random.chance(4, 5)
@@ -167,16 +177,16 @@ function* meddle({ etcd, random }: WorkloadClient, somebody: number): Script {
 
 const keyKinds = ['put', 'range', 'delete_range', 'txn'] as const;
 
-/** Signs in as whoever there is, with one of the passwords that he may have. */
-function* visit(client: WorkloadClient): Script {
+/** Repeatedly signs in as a user whose password keeps changing, guessing among the possible passwords. */
+function* runGuest(client: WorkloadClient): Script {
   const { etcd, random } = client;
   while (!client.over) {
     const name = random.chance(2, 3) ? regular : bytes(random.pick(['u1', 'u2']));
     const signedIn = yield* etcd.authenticate(name, random.pick(passwords));
-    // Short visits, so that a sign-in meets a change of the password; long ones, so that a token does.
+    // Short sessions make sign-ins race with password changes. Long ones make tokens outlive them.
     const calls = signedIn.status === 'ok' ? random.pick([1, 1, 2, 2, 10, 30]) : 0;
     for (let call = 0; call < calls && !client.over; call++) {
-      // Another member may not have heard of the token yet.
+      // Another member may not know the token yet.
       const where =
         call === 0 && random.chance(1, 3) ? { endpoint: nodeId(random.between(1, client.members)) } : {};
       yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }), where);
@@ -187,13 +197,13 @@ function* visit(client: WorkloadClient): Script {
   yield* etcd.signOut();
 }
 
-/** One permission given or taken, until it is certain, and written down with its time. */
+/** Grants or revokes one permission, with retries, and records when the change may have taken effect. */
 function* change(client: WorkloadClient, user: number, key: string, allowed: boolean): Script {
   const { etcd } = client;
   const callNs = yield* etcd.now();
   const [role, of] = [bytes(roleOf(user)), bytes(key)];
   const perm = { permType: 'READWRITE', key: of, range_end: bytes('') } as const;
-  const lingers = yield* surely(
+  const mayBePending = yield* callUntilDone(
     client,
     allowed
       ? { kind: 'role_grant_permission', role_grant_permission: { name: role, perm } }
@@ -201,14 +211,14 @@ function* change(client: WorkloadClient, user: number, key: string, allowed: boo
   );
   const made = { user: userOf(user), key, allowed, callNs };
   noteChange(client, { ...made, returnNs: yield* etcd.now() });
-  if (lingers) noteChange(client, { ...made, returnNs: null });
+  if (mayBePending) noteChange(client, { ...made, returnNs: null });
 }
 
 function noteChange(client: WorkloadClient, made: Omit<PermissionChange, 'access'>): void {
   for (const access of ['read', 'write'] as const) client.note('change', { ...made, access });
 }
 
-function* obey(client: WorkloadClient, trespass: boolean): Script {
+function* runUser(client: WorkloadClient, trespass: boolean): Script {
   const { etcd, random, number } = client;
   const user = userOf(number);
   while ((yield* etcd.authenticate(bytes(user), userPassword)).status !== 'ok') {
@@ -219,7 +229,7 @@ function* obey(client: WorkloadClient, trespass: boolean): Script {
     yield* client.sleep(random.between(10, 120));
     if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
     if (random.chance(1, 8)) {
-      const request = random.pick(rootsAlone);
+      const request = random.pick(rootOnlyRequests);
       if ((yield* etcd.call(request)).status === 'ok') client.note('overreach', { user, kind: request.kind });
     }
     if (trespass && random.chance(1, 2)) {
@@ -241,14 +251,14 @@ function* obey(client: WorkloadClient, trespass: boolean): Script {
   yield* etcd.signOut();
 }
 
-export function judgeAuth({ notes }: Observed): readonly PropertyReport[] {
+export function checkAuthAttempts({ notes }: Observed): readonly PropertyReport[] {
   const about = (topic: string): readonly { readonly data: unknown; readonly ns: number }[] =>
     notes.filter((note) => note.topic === topic);
   const changes = about('change').map(({ data }) => data as PermissionChange);
   const made = about('attempt');
   const attempts = made.map(({ data }) => data as Attempt);
   const found = checkAuthWindows(changes, attempts);
-  const endNs = about('abdicates')[0]?.ns ?? Infinity;
+  const endNs = about('auth-disabling')[0]?.ns ?? Infinity;
   const overreaches = about('overreach')
     .filter(({ ns }) => ns < endNs)
     .map(({ data, ns: atNs }) => {
@@ -256,7 +266,7 @@ export function judgeAuth({ notes }: Observed): readonly PropertyReport[] {
       return {
         ...msg(
           'workload/root-only-request-allowed',
-          '{user} was granted a {request} that only root may ask for',
+          '{user} was allowed a {request} request that only root may make',
           { user, request: kind.replaceAll('_', ' ') },
         ),
         atNs,
@@ -266,7 +276,7 @@ export function judgeAuth({ notes }: Observed): readonly PropertyReport[] {
     {
       id: 'auth/permissions-enforced',
       guarantee:
-        'Nobody reads or writes what his role did not allow at any moment of the attempt, nor is refused what it allowed all the time (etcd, role-based access control).',
+        'A request succeeds only if the user had permission at some point during it, and is denied only if the user lacked permission at some point (etcd, role-based access control).',
       detail: msg('workload/auth-attempts', '{attempts} attempts, {changes} changes', {
         attempts: attempts.length,
         changes: changes.length / 2,
@@ -282,14 +292,14 @@ export function judgeAuth({ notes }: Observed): readonly PropertyReport[] {
 interface Trespasser {
   readonly client: WorkloadClient;
   readonly user: string;
-  /** One of which he may have. */
+  /** The guarded keys in random order. The user may or may not have access to each. */
   readonly keys: readonly string[];
 }
 
-/** One of them, drawn. */
+/** Tries one randomly chosen indirect way to access a guarded key. */
 function* tryOtherWays(client: WorkloadClient, user: string, keys: readonly string[]): Script {
   const trespasser = { client, user, keys: client.random.shuffle(keys) };
-  yield* client.random.pick([readBehind, watchBehind, readPrevious, nestTxn])(trespasser);
+  yield* client.random.pick([readOpenRange, watchOpenRange, readPrevious, nestTxn])(trespasser);
 }
 
 function noteAttempt({ client, user }: Trespasser, access: Attempt['access'], key: string, span: Span): void {
@@ -299,8 +309,8 @@ function noteAttempt({ client, user }: Trespasser, access: Attempt['access'], ke
 
 type Span = Pick<Attempt, 'callNs' | 'returnNs'>;
 
-/** Everything from a key on. */
-function* readBehind(trespasser: Trespasser): Script {
+/** Reads the open-ended range that starts at a guarded key. */
+function* readOpenRange(trespasser: Trespasser): Script {
   const { etcd } = trespasser.client;
   const callNs = yield* etcd.now();
   const found = yield* etcd.range({ key: bytes(trespasser.keys[0] ?? ''), range_end: endOfKeys });
@@ -309,22 +319,22 @@ function* readBehind(trespasser: Trespasser): Script {
   for (const { key } of found.response.kvs) noteAttempt(trespasser, 'read', text(key), { callNs, returnNs });
 }
 
-/** The same by a watch, which is refused as a whole: no role has all that lies behind a guarded key. */
-function* watchBehind({ client, user, keys }: Trespasser): Script {
+/** Watches that open-ended range. The watch must be denied, because no role covers all of it. */
+function* watchOpenRange({ client, user, keys }: Trespasser): Script {
   const watch = yield* client.etcd.watch({ key: bytes(keys[0] ?? ''), range_end: endOfKeys });
-  const heard = yield* watch.next(client.random.between(50, 300));
+  const response = yield* watch.next(client.random.between(50, 300));
   yield* watch.cancel();
-  if (heard?.kind === 'events') client.note('overreach', { user, kind: 'watch' });
+  if (response?.kind === 'events') client.note('overreach', { user, kind: 'watch' });
 }
 
-/** The pair before, from a put in a txn. */
+/** Reads a key's previous value through a put in a txn. */
 function* readPrevious(trespasser: Trespasser): Script {
   const [key = ''] = trespasser.keys;
   const put = { key: bytes(key), value: ownValue(trespasser), prev_kv: true };
   yield* transact(trespasser, [{ kind: 'put', put }], 'write', key);
 }
 
-/** A txn in a txn. */
+/** Reads or writes a key from a nested txn. */
 function* nestTxn(trespasser: Trespasser): Script {
   const { client, keys } = trespasser;
   const [key = ''] = keys;

@@ -1,6 +1,6 @@
 /**
- * The traffic of etcd's robustness suite, with its mixes and weights: reads now and in the past, writes, multi-op txns, leases. What breaks
- * a real etcd there is to break a simulated one here.
+ * The traffic of etcd's robustness suite, with the same mixes and weights: current and historical reads,
+ * writes, multi-op txns and leases. Traffic that exposes a bug in real etcd should expose it here too.
  */
 import type { PutRequest, RequestOp } from '../../core/api/kv.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
@@ -45,10 +45,13 @@ export const etcdMixes = {
 export interface EtcdTrafficOptions extends TrafficOptions {
   readonly mix: Weights<EtcdChoice>;
   readonly keys: number;
-  /** Operations of a multi-op txn: a tenth deletes, four tenths read, the rest put, at least one of them. */
+  /**
+   * The number of operations in a multi-op txn. About 10% are deletes, 40% reads and the rest puts, with at
+   * least one put.
+   */
   readonly txnOperations: number;
   readonly leaseTtlSeconds: number;
-  /** Hears what every operation came to: for a scenario that writes down something of it. */
+  /** Called with the outcome of every operation, for scenarios that record some of them. */
   readonly onOutcome?: (client: WorkloadClient, choice: EtcdChoice, outcome: Outcome<unknown>) => void;
 }
 
@@ -61,13 +64,16 @@ const etcdTrafficDefaults: Omit<EtcdTrafficOptions, 'mix'> = {
 };
 
 const keyPrefix = 'key';
-/** Nobody grants it. */
+/** A lease id that is never granted. */
 const missingLease: LeaseId = 404n;
 
-/** All keys of this traffic, for lists and watchers. */
+/** The range of all keys in this workload, for lists and watches. */
 export const etcdTrafficRange = prefixRange(bytes(keyPrefix));
 
-/** Clients that do what etcd's robustness suite does: reads now and in the past, writes of all kinds, on a handful of keys. */
+/**
+ * Returns the workload of etcd's robustness suite: current and historical reads, and all kinds of writes, on
+ * a few keys (10 by default).
+ */
 export function etcdTraffic(
   options: Partial<EtcdTrafficOptions> & Pick<EtcdTrafficOptions, 'mix'>,
 ): Workload {
@@ -91,7 +97,7 @@ class EtcdTraffic extends Traffic {
     this.options.onOutcome?.(this.client, choice, outcome);
     if (outcome.status !== 'ok') return;
     const { header } = outcome.response as { readonly header: { readonly revision: number } };
-    this.heard(header.revision);
+    this.observeRevision(header.revision);
   }
 
   private key(): string {
@@ -131,7 +137,7 @@ class EtcdTraffic extends Traffic {
     }
   }
 
-  /** Every key once, since a txn may not write one twice. */
+  /** Uses distinct keys, because a txn may not write the same key twice. */
   private multiOps(): RequestOp[] {
     const { random, options } = this;
     const positions = this.picker.pickDistinct(random, options.keys, options.txnOperations);
@@ -145,7 +151,7 @@ class EtcdTraffic extends Traffic {
     });
   }
 
-  /** Now and then one that can't be done, for want of its lease: the txn must fail as a whole. */
+  /** Occasionally names a missing lease, which must fail the whole txn. */
   private putInTxn(key: ByteString): PutRequest {
     const put = { key, value: bytes(this.value()) };
     return this.random.chance(1, 30) ? { ...put, lease: missingLease } : put;
@@ -159,7 +165,7 @@ class EtcdTraffic extends Traffic {
       this.lease = granted.response.ID;
     }
     const put = yield* etcd.put(bytes(this.key()), bytes(this.value()), { lease: this.lease });
-    // The lease may have run out.
+    // The lease may have expired.
     if (put.status === 'fail') this.lease = null;
     return put;
   }

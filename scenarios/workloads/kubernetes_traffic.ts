@@ -1,6 +1,6 @@
 /**
- * The traffic of Kubernetes' API server, as etcd's robustness suite has it: lists page by page, a watch from each list's revision on, and
- * writes only if the object is still what was read.
+ * The traffic of the Kubernetes API server, as in etcd's robustness suite: paged lists, a watch from each
+ * list's revision, and optimistic writes.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
@@ -29,13 +29,13 @@ export const kubernetesMixes = {
 
 export interface KubernetesOptions extends TrafficOptions {
   readonly mix: KubernetesMix;
-  /** Objects that there are on average: below, a writer creates; far above, it deletes. */
+  /** The target number of objects. Writers create below half of it and delete above twice it. */
   readonly objects: number;
-  /** Writes in a hundred operations. */
+  /** The percentage of operations that are writes. */
   readonly writesPercent: number;
-  /** Pairs in one page of a list. */
+  /** Key-value pairs per page of a list. */
   readonly pageSize: number;
-  /** How long a list is watched, on average. */
+  /** The mean duration of the watch that follows a list. */
   readonly watchMeanMs: number;
 }
 
@@ -49,10 +49,13 @@ const kubernetesDefaults: Omit<KubernetesOptions, 'mix'> = {
 
 const prefix = '/registry/pods/';
 
-/** All objects of this traffic, for lists and watchers. */
+/** The range of all objects in this workload, for lists and watches. */
 export const kubernetesRange = prefixRange(bytes(prefix));
 
-/** Clients that use etcd as Kubernetes' API server does: optimistic txns on the mod revision, paged lists, watches behind them. */
+/**
+ * Returns a workload that uses etcd as the Kubernetes API server does: optimistic txns on the mod revision,
+ * and paged lists followed by watches.
+ */
 export function kubernetesTraffic(
   options: Partial<KubernetesOptions> & Pick<KubernetesOptions, 'mix'>,
 ): Workload {
@@ -61,7 +64,7 @@ export function kubernetesTraffic(
 
 class KubernetesTraffic extends Traffic {
   private readonly options: KubernetesOptions;
-  /** What this client believes to be there, as its lists and watches told it: name to mod revision. */
+  /** This client's cache of objects, from name to mod revision. */
   private readonly known = new Map<string, number>();
 
   constructor(client: WorkloadClient, options: KubernetesOptions) {
@@ -91,11 +94,11 @@ class KubernetesTraffic extends Traffic {
     else if (choice === 'getStale') yield* this.etcd.get(key, { serializable: true });
     else {
       const got = yield* this.etcd.get(key, choice === 'getRev' ? { revision } : {});
-      if (got.status === 'ok') this.heard(got.response.header.revision);
+      if (got.status === 'ok') this.observeRevision(got.response.header.revision);
     }
   }
 
-  /** All pages at the revision of the first, then what changes after it: an informer. */
+  /** Acts like an informer: lists all pages at one revision, then watches from the next. */
   private *listAndWatch(): Script {
     const revision = yield* this.list();
     if (revision === 0) return;
@@ -104,21 +107,21 @@ class KubernetesTraffic extends Traffic {
     const untilNs = (yield* etcd.now()) + random.exponential(options.watchMeanMs) * 1_000_000;
     for (;;) {
       const leftMs = (untilNs - (yield* etcd.now())) / 1_000_000;
-      const answer = leftMs <= 0 ? null : yield* watch.next(leftMs);
-      if (answer === null || answer.kind === 'compacted' || answer.kind === 'canceled') break;
-      if (answer.kind !== 'events') continue;
-      for (const { type, kv } of answer.events) {
+      const response = leftMs <= 0 ? null : yield* watch.next(leftMs);
+      if (response === null || response.kind === 'compacted' || response.kind === 'canceled') break;
+      if (response.kind !== 'events') continue;
+      for (const { type, kv } of response.events) {
         if (type === 'PUT') this.known.set(text(kv.key), kv.mod_revision);
         else this.known.delete(text(kv.key));
       }
-      this.heard(answer.revision);
+      this.observeRevision(response.revision);
       if (random.chance(1, 4)) yield* this.write();
       else yield* client.sleep(1);
     }
     yield* watch.cancel();
   }
 
-  /** Returns the revision that was listed, 0 if a page failed. */
+  /** Returns the revision of the list, or 0 if a page failed. */
   private *list(): Script<number> {
     const found = new Map<string, number>();
     let key = kubernetesRange.key;
@@ -140,7 +143,7 @@ class KubernetesTraffic extends Traffic {
     }
     this.known.clear();
     for (const [name, modRevision] of found) this.known.set(name, modRevision);
-    this.heard(revision);
+    this.observeRevision(revision);
     return revision;
   }
 
@@ -152,7 +155,7 @@ class KubernetesTraffic extends Traffic {
     if (known.size < options.objects / 2) choice = 'create';
     else if (known.size > options.objects * 2) choice = 'delete';
     if (choice === 'create') {
-      // Names come back, so that a key has many generations.
+      // Reuse names, so that a key goes through many generations.
       yield* this.commit(
         `${prefix}c${this.client.number}-${this.picker.pick(random, options.objects)}`,
         0,
@@ -164,7 +167,7 @@ class KubernetesTraffic extends Traffic {
     }
   }
 
-  /** Puts or deletes if the object is as expected; otherwise reads how it is. */
+  /** Puts or deletes the object if its mod revision matches. Otherwise reads its current state. */
   private *commit(name: string, modRevision: number, puts: boolean): Script {
     const key = bytes(name);
     const value = bytes(this.value());
@@ -177,7 +180,7 @@ class KubernetesTraffic extends Traffic {
     });
     if (done.status !== 'ok') return;
     const { succeeded, responses, header } = done.response;
-    this.heard(header.revision);
+    this.observeRevision(header.revision);
     const [read] = responses;
     const found = read?.kind === 'range' ? read.range.kvs[0]?.mod_revision : undefined;
     const now = succeeded ? (puts ? header.revision : undefined) : found;

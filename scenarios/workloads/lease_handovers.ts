@@ -1,6 +1,6 @@
 /**
- * Leases that outlive their leaders. Each change of the leader may give a lease some of its time again, and no more than that: `outlivedMs`
- * says how much, and the checks hold every lease to it.
+ * Workloads for leases that outlive their leaders. Each leader change may extend a lease by a bounded amount.
+ * `leaseLifetimeMsMax` computes the resulting limit, and `checkLeaseLifetimes` enforces it.
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
@@ -9,41 +9,47 @@ import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
-/** A story lets leaders change at most this often; strikes may add to that. */
+/**
+ * The minimum interval between a scenario's leadership transfers. Triggered faults may cause additional
+ * elections.
+ */
 export const handOverMs = 6000;
 /**
- * What a change may add to a lease's life: what passed since the last checkpoint, whose interval must be a second; the election
- * timeout by which the new leader extends all leases; and the time without a leader.
+ * How much one leader change may extend a lease. It is the sum of:
+ *
+ * - the time since the last checkpoint (the checkpoint interval must be 1 s)
+ * - the election timeout, by which a new leader extends all leases
+ * - the time without a leader
  */
 const changeCostMs = 3500;
 const noticeMs = 1500;
 
-/** How long a lease that nobody renews may be there: every so often a change sets it back a little. */
-export function outlivedMs(ttlSeconds: number): number {
+/** Returns the maximum lifetime of an unrenewed lease when the leader changes every `handOverMs`. */
+export function leaseLifetimeMsMax(ttlSeconds: number): number {
   const lostShare = changeCostMs / handOverMs;
   return Math.ceil((ttlSeconds * 1000 + changeCostMs + noticeMs) / (1 - lostShare));
 }
 
-/** Each election beyond those of the story may cost as much as lies between two of these. */
+/** Returns whether a lease lived too long. Each unplanned election allows another `handOverMs`. */
 function hasOutlived(ttlSeconds: number, livedMs: number, elections: number): boolean {
   const unplanned = Math.max(0, elections - Math.ceil(livedMs / handOverMs));
-  return livedMs > outlivedMs(ttlSeconds) + unplanned * handOverMs;
+  return livedMs > leaseLifetimeMsMax(ttlSeconds) + unplanned * handOverMs;
 }
 
-/** Clients that let leases end: one after the other, with several keys on each. */
+/** Lets leases expire one at a time, each with several keys. */
 export function leasesOneByOne(): Workload {
   return function* workload(client): Script {
     for (let count = 1; !client.over; count++) {
-      yield* letOneEnd(client, `one/c${client.number}.${count}`, client.random.pick([2, 5, 11]));
+      yield* expireOneLease(client, `one/c${client.number}.${count}`, client.random.pick([2, 5, 11]));
     }
   };
 }
 
-/** Clients that let some leases end all at once. */
+/** Lets several leases expire at the same time. */
 export function leasesTogether(): Workload {
   return function* workload(client): Script {
     for (let count = 1; !client.over; count++) {
-      const held: Held[] = [];
+      const held: HeldLease[] = [];
       for (let i = 1; i <= together; i++) {
         const one = yield* hold(client, `together/c${client.number}.${count}.${i}`, 2);
         if (one !== null) held.push(one);
@@ -53,7 +59,7 @@ export function leasesTogether(): Workload {
   };
 }
 
-/** Clients that renew at the last moment, some times, and look whether a renewal that succeeded is worth something. */
+/** Renews leases just before they expire, then renews again to verify that a successful renewal holds. */
 export function lateRenewals(): Workload {
   return function* workload(client): Script {
     const { etcd, random } = client;
@@ -75,8 +81,8 @@ export function lateRenewals(): Workload {
   };
 }
 
-/** A client that hears of every end: at which revision, and which keys. */
-export function mourner(): Workload {
+/** Watches all leased keys, so that the history records the revision and keys of every expiry. */
+export function expiryWatcher(): Workload {
   return function* workload(client): Script {
     yield* client.etcd.watch(prefixRange(bytes(prefix)));
     while (!client.over) yield* client.sleep(1000);
@@ -84,19 +90,19 @@ export function mourner(): Workload {
 }
 
 const prefix = 'held/';
-/** Leases of one client that expire together. */
+/** The number of leases per client that expire together. */
 const together = 8;
 
-interface Held {
+interface HeldLease {
   readonly key: string;
   readonly ttlSeconds: number;
   readonly grantedNs: number;
-  /** In which it was granted. */
+  /** The Raft term in which the lease was granted. */
   readonly term: number;
 }
 
-/** Holds keys by a lease without renewing it; null if it was not granted. */
-function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script<Held | null> {
+/** Attaches two keys to a new lease and does not renew it. Returns null if the grant fails. */
+function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script<HeldLease | null> {
   const { etcd } = client;
   const granted = yield* etcd.leaseGrant(ttlSeconds);
   if (granted.status !== 'ok') {
@@ -109,43 +115,43 @@ function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script
   return { key: `${prefix}${name}/a`, ttlSeconds, grantedNs, term: granted.response.header.raft_term };
 }
 
-/** Writes down whether a lease that nobody renews ended in time. */
-function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term }: Held): Script {
+/** Polls an unrenewed lease's key and records whether it expired in time. */
+function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term }: HeldLease): Script {
   const { etcd } = client;
   for (;;) {
-    const askedMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
+    const sentMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
     const got = yield* etcd.get(bytes(key));
     const livedMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
     if (got.status === 'ok' && got.response.count === 0) {
       client.note('ended', { key, livedMs });
       return;
     }
-    // Only an answer shows that the key is there, and only for the time at which it was asked for.
-    if (got.status === 'ok' && hasOutlived(ttlSeconds, askedMs, got.response.header.raft_term - term)) {
-      client.note('outlived', { key, ttlSeconds, livedMs: askedMs });
+    // Only a successful read proves that the key exists, and only as of the time that the read was sent.
+    if (got.status === 'ok' && hasOutlived(ttlSeconds, sentMs, got.response.header.raft_term - term)) {
+      client.note('outlived', { key, ttlSeconds, livedMs: sentMs });
       return;
     }
     yield* client.sleep(300);
   }
 }
 
-export function* letOneEnd(client: WorkloadClient, name: string, ttlSeconds: number): Script {
+export function* expireOneLease(client: WorkloadClient, name: string, ttlSeconds: number): Script {
   const held = yield* hold(client, name, ttlSeconds);
   if (held !== null) yield* waitForEnd(client, held);
 }
 
-export function judgeHandOvers({ notes }: Observed): readonly PropertyReport[] {
+export function checkLeaseLifetimes({ notes }: Observed): readonly PropertyReport[] {
   const outlived = notes.filter(({ topic }) => topic === 'outlived');
   return [
     {
       id: 'lease/holder-sees-expiry',
       guarantee:
-        'With checkpoints, a lease that nobody renews ends although leaders change: each change costs at most a checkpoint interval and an election (etcd, lease checkpoints).',
-      detail: msg('workload/leases-ended', '{count} leases ended', {
+        'With checkpoints, a lease that is not renewed expires despite leader changes. Each change adds at most one checkpoint interval and one election (etcd, lease checkpoints).',
+      detail: msg('workload/leases-ended', '{count} leases expired', {
         count: notes.filter(({ topic }) => topic === 'ended').length,
       }),
       violations: outlived.map(({ client, data, ns }) => ({
-        ...msg('workload/lease-outlived', 'c{client}: there for too long: {data}', {
+        ...msg('workload/lease-outlived', 'c{client}: a lease outlived its deadline: {data}', {
           client,
           data: JSON.stringify(data),
         }),

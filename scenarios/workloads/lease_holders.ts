@@ -1,6 +1,6 @@
 /**
- * Clients that hold a key by a lease, and judge by their own clocks what became of it: it must not end before its time, and must go soon
- * after the last renewal once all is well.
+ * Clients that hold a leased key and check its lifetime against their own clocks. The key must not be deleted
+ * early, and must be deleted soon after the last renewal once faults stop.
  */
 import type { LeaseKeeper } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
@@ -11,26 +11,35 @@ import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
-interface Held {
+interface HeldLease {
   readonly key: string;
   readonly lease: LeaseId;
   readonly ttl: number;
-  /** Of the put. */
+  /** The revision of the put. */
   readonly revision: number;
 }
 
-/** After the faults, a lease that nobody renews ends within its time, extended by an election, and the time to notice. */
+/**
+ * Once faults stop, an unrenewed lease must expire within its TTL plus this time, which covers an election
+ * and the expiry scan.
+ */
 const graceMs = 8000;
-/** No lease of this load lasts longer, and at most so many elections extend it at the end. */
+/** The longest TTL in this workload, in seconds. */
 const longestTtl = 6;
 export const leaseWindDownMs = 2 * longestTtl * 1000 + 2 * graceMs;
 
 interface LeaseHolderOptions {
-  /** By how much members' clocks may run fast, in parts per million: a lease may end that much sooner than its client counts. */
+  /**
+   * How fast members' clocks may run, in parts per million. A lease may expire that much earlier than its
+   * client expects.
+   */
   readonly clockFastPpm: number;
 }
 
-/** Clients that hold a key by a lease: they renew it, look whether it is still there, let go, and look whether it goes. */
+/**
+ * Each client puts a leased key, renews the lease while checking that the key exists, then stops renewing and
+ * waits for the key to be deleted.
+ */
 export function leaseHolders(options: LeaseHolderOptions = { clockFastPpm: 0 }): Workload {
   return (client) => holdLeases(client, options);
 }
@@ -43,11 +52,11 @@ function* holdLeases(client: WorkloadClient, options: LeaseHolderOptions): Scrip
       continue;
     }
     yield* keep(client, held, options);
-    yield* letGo(client, held);
+    yield* awaitExpiry(client, held);
   }
 }
 
-function* take({ etcd, random }: WorkloadClient, key: string): Script<Held | null> {
+function* take({ etcd, random }: WorkloadClient, key: string): Script<HeldLease | null> {
   const granted = yield* etcd.leaseGrant(random.between(2, longestTtl));
   if (granted.status !== 'ok') return null;
   const { ID: lease, TTL: ttl } = granted.response;
@@ -55,10 +64,13 @@ function* take({ etcd, random }: WorkloadClient, key: string): Script<Held | nul
   return put.status === 'ok' ? { key, lease, ttl, revision: put.response.header.revision } : null;
 }
 
-/** Renews for a while. As long as the client may believe that it holds the lease, nobody may find the key gone. */
+/**
+ * Renews the lease for a while. The key must exist for as long as the client may assume that it holds the
+ * lease.
+ */
 function* keep(
   client: WorkloadClient,
-  { key, lease, ttl, revision }: Held,
+  { key, lease, ttl, revision }: HeldLease,
   { clockFastPpm }: LeaseHolderOptions,
 ): Script {
   const { etcd, random } = client;
@@ -71,7 +83,7 @@ function* keep(
     if (before.kind !== 'kept') break;
     const got = yield* etcd.get(bytes(key), { serializable: random.chance(1, 4) });
     if (got.status !== 'ok' || got.response.count > 0) continue;
-    // A serializable read may be answered by a member that has not heard of the put yet.
+    // Compare revisions, because a serializable read may come from a member that has not applied the put yet.
     if ((yield* etcd.now()) < before.untilNs - soonerNs && got.response.header.revision >= revision)
       client.note('vanished', { key, lease: String(lease) });
     break;
@@ -79,8 +91,11 @@ function* keep(
   yield* keeper.stop();
 }
 
-/** Waits until the key is gone. While there are faults, elections may extend it without end. */
-function* letGo(client: WorkloadClient, { key, lease, ttl }: Held): Script {
+/**
+ * Waits until the key is deleted. The deadline starts only when faults stop, because elections can extend a
+ * lease indefinitely.
+ */
+function* awaitExpiry(client: WorkloadClient, { key, lease, ttl }: HeldLease): Script {
   const { etcd } = client;
   let quietSinceNs = -1;
   for (;;) {
@@ -92,7 +107,7 @@ function* letGo(client: WorkloadClient, { key, lease, ttl }: Held): Script {
       client.note('gone', { key });
       return;
     }
-    // Only an answer shows that the key is there, and only for the time at which it was asked for.
+    // Only a successful read proves that the key exists, and only as of the time that the read was sent.
     if (got.status === 'ok' && waitedNs > (ttl * 1000 + graceMs) * 1_000_000) {
       client.note('immortal', { key, lease: String(lease) });
       return;
@@ -100,7 +115,7 @@ function* letGo(client: WorkloadClient, { key, lease, ttl }: Held): Script {
   }
 }
 
-export function judgeLeases({ notes }: Observed): readonly PropertyReport[] {
+export function checkLeaseHolders({ notes }: Observed): readonly PropertyReport[] {
   const about = (topic: string): PropertyReport['violations'] =>
     notes
       .filter((note) => note.topic === topic)
@@ -117,15 +132,15 @@ export function judgeLeases({ notes }: Observed): readonly PropertyReport[] {
     {
       id: 'lease/holder-keeps-lease',
       guarantee:
-        'As long as a lease was renewed within its time to live, its keys are there (etcd API, Lease).',
+        'A lease’s keys exist as long as it is renewed within its TTL (etcd API, Lease).',
       detail: msg('workload/leases-held', '{count} leases were held', { count: gone }),
       violations: about('vanished'),
     },
     {
       id: 'lease/holder-sees-expiry',
       guarantee:
-        'When nobody renews it any more and nobody is elected any more, a lease ends (etcd API, Lease).',
-      detail: msg('workload/leases-ended', '{count} leases ended', { count: gone }),
+        'A lease expires once renewals and elections stop (etcd API, Lease).',
+      detail: msg('workload/leases-ended', '{count} leases expired', { count: gone }),
       violations: about('immortal'),
     },
   ];

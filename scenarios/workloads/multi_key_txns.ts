@@ -1,5 +1,6 @@
 /**
- * Groups of keys that are only written together, and with one value. Whoever sees two values in a group has seen a part of a txn.
+ * An atomicity workload. The keys of a group are always written together with one value, so a read that
+ * returns two values has seen a partial txn.
  */
 import type { RequestOp } from '../../core/api/kv.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
@@ -16,7 +17,7 @@ type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
 
 export interface MultiKeyOptions extends TrafficOptions {
   readonly mix: Weights<MultiKeyChoice>;
-  /** Groups of keys; all keys of one are only written together, and with one value. */
+  /** The number of key groups. */
   readonly groups: number;
   readonly keysPerGroup: number;
 }
@@ -28,10 +29,10 @@ const multiKeyDefaults: MultiKeyOptions = {
   keysPerGroup: 4,
 };
 
-/** Nobody grants it: a txn that needs it must fail as a whole. */
+/** A lease id that is never granted. A txn that uses it must fail entirely. */
 const missingLease: LeaseId = 404n;
 
-/** Reads of a whole group, told in such portions. */
+/** Group reads are counted in batches of this size, to keep the log short. */
 const readsPerNote = 25;
 
 interface MixedGroup {
@@ -39,7 +40,10 @@ interface MixedGroup {
   readonly values: readonly string[];
 }
 
-/** Txns over several keys, nested ones too: nobody must ever see a group of which only a part was written. */
+/**
+ * Returns a workload of multi-key txns, some of them nested. Use `checkMultiKeyTxns` to check that no client
+ * saw a partial write.
+ */
 export function multiKeyTxns(options: Partial<MultiKeyOptions> = {}): Workload {
   return (client) => new MultiKeyTxns(client, { ...multiKeyDefaults, ...options }).run();
 }
@@ -66,7 +70,7 @@ class MultiKeyTxns extends Traffic {
       const read = done.response.responses.map((each) =>
         each.kind === 'range' ? each.range.kvs[0] : undefined,
       );
-      this.look(one, read);
+      this.checkGroup(one, read);
     }
   }
 
@@ -90,7 +94,7 @@ class MultiKeyTxns extends Traffic {
     return this.keys(group).map((key) => ({ kind: 'range', range: { key: bytes(key) } }));
   }
 
-  /** One range over the group, now and then of the past or of a member that lags. */
+  /** Reads the group with one range request, sometimes serializable or at a past revision. */
   private *list(group: number): Script {
     const { random, lastRevision } = this;
     const got = yield* this.etcd.range({
@@ -99,15 +103,15 @@ class MultiKeyTxns extends Traffic {
       ...(random.chance(1, 3) ? { revision: lastRevision } : {}),
     });
     if (got.status !== 'ok') return;
-    this.heard(got.response.header.revision);
+    this.observeRevision(got.response.header.revision);
     const { kvs } = got.response;
-    this.look(
+    this.checkGroup(
       group,
       this.keys(group).map((key) => kvs.find((kv) => text(kv.key) === key)),
     );
   }
 
-  /** Two groups get each other's values, if both are still as they were read. */
+  /** Swaps the values of two groups if neither has changed since it was read. */
   private *exchange(one: number, other: number): Script {
     const [first = '', second = ''] = [one, other].map((group) => `group${group}/0`);
     const read = yield* this.etcd.txn({
@@ -132,9 +136,11 @@ class MultiKeyTxns extends Traffic {
     });
   }
 
-  /** One group is written, and in the same txn another is written or read, as a third one is there or not. */
+  /**
+   * Writes one group. A nested txn then writes or reads a second group, depending on the version of a third.
+   */
   private nested(one: number, other: number): RequestOp[] {
-    const asked = this.picker.pick(this.random, this.options.groups);
+    const compared = this.picker.pick(this.random, this.options.groups);
     return [
       ...this.puts(one, this.value()),
       {
@@ -144,7 +150,7 @@ class MultiKeyTxns extends Traffic {
             {
               target: 'VERSION',
               result: 'GREATER',
-              key: bytes(`group${asked}/0`),
+              key: bytes(`group${compared}/0`),
               version: this.random.below(8),
             },
           ],
@@ -155,7 +161,7 @@ class MultiKeyTxns extends Traffic {
     ];
   }
 
-  private look(group: number, found: readonly (KeyValue | undefined)[]): void {
+  private checkGroup(group: number, found: readonly (KeyValue | undefined)[]): void {
     const { client } = this;
     const values = found.map((kv) => (kv === undefined ? '' : text(kv.value)));
     const mixed: MixedGroup = { group, values };
@@ -164,25 +170,25 @@ class MultiKeyTxns extends Traffic {
   }
 }
 
-export function judgeMultiKeyTxns({ notes }: Observed): readonly PropertyReport[] {
+export function checkMultiKeyTxns({ notes }: Observed): readonly PropertyReport[] {
   const reads = notes.filter(({ topic }) => topic === 'groups-read').length * readsPerNote;
   const mixed = notes.filter(({ topic }) => topic === 'mixed-group');
   return [
     {
       id: 'etcd/txn-atomicity',
       guarantee:
-        'All changes of a txn are seen by everybody, or none of them, also those of nested txns (etcd, API guarantees: atomicity).',
+        'Clients see all of a txn’s changes or none, including those of nested txns (etcd, API guarantees: atomicity).',
       detail: msg('workload/group-reads', 'more than {reads} of whole groups', {
         reads: counted(reads, 'read'),
       }),
       violations: mixed.map(({ client, ns, data }) => {
         const { group, values } = data as MixedGroup;
-        const told = values.map((value) => (value === '' ? 'nothing' : value)).join(', ');
+        const formatted = values.map((value) => (value === '' ? 'nothing' : value)).join(', ');
         return {
           ...msg(
             'workload/torn-group-read',
-            'c{client} read parts of several writes in group {group}: {values}',
-            { client, group, values: told },
+            'c{client} read values from different writes in group {group}: {values}',
+            { client, group, values: formatted },
           ),
           atNs: ns,
         };

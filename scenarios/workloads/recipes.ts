@@ -1,6 +1,6 @@
 /**
- * What the stories of recipes share: notes of one topic with one type, how what was noted becomes a check, a promise of all who wait,
- * and the troubles that all of them are put through.
+ * Helpers shared by the recipe scenarios: typed log topics, conversion of checker results to reports, the
+ * watch-gap check and a common nemesis.
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
@@ -13,17 +13,15 @@ import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
-/** What a client wrote down. */
-export interface Noted<Data> {
-  /** From 1. */
+/** A record that a client logged. */
+export interface TopicRecord<Data> {
+  /** The client's number, starting at 1. */
   readonly client: number;
   readonly ns: number;
   readonly data: Data;
 }
 
-/**
- * Writes and reads notes of one topic with one type: `data` is plain and comes back as it was written.
- */
+/** A typed log topic. `Data` must be plain data, and is returned as it was written. */
 export class Topic<Data> {
   private readonly name: string;
 
@@ -35,16 +33,19 @@ export class Topic<Data> {
     client.note(this.name, data);
   }
 
-  of({ notes }: Observed): Noted<Data>[] {
+  of({ notes }: Observed): TopicRecord<Data>[] {
     return notes
       .filter(({ topic }) => topic === this.name)
       .map(({ client, ns, data }) => ({ client, ns, data: data as Data }));
   }
 }
 
-/** A check from what a checker found; `nsOf` tells when the thing at a position of the checker's input was. */
+/**
+ * Builds a property report from a checker's violations. `nsOf` maps a position in the checker's input to its
+ * time.
+ */
 export function checkOf(
-  promise: Property,
+  property: Property,
   detail: StructuredMessage,
   found: readonly RecipeViolation[],
   nsOf: (position: number) => number,
@@ -53,7 +54,7 @@ export function checkOf(
     ...summaryOf(each),
     atNs: Math.max(0, ...each.involved.map(nsOf)),
   }));
-  return { ...promise, detail, violations };
+  return { ...property, detail, violations };
 }
 
 export function nameOf({ client }: { readonly client: number }): string {
@@ -63,8 +64,11 @@ export function nameOf({ client }: { readonly client: number }): string {
 const watching = new Topic<{ readonly read: number; readonly from: number }>('recipe-watching');
 
 /**
- * The story of a recipe that reads, and then waits for a change. If its watch begins later than behind what it has read, it sleeps through what
- * happened between. The gap is a millisecond and the sleeper only seems slow, so it is the gap that is asked about.
+ * Adds a check for recipes that read and then wait for a change: the watch must start no later than the
+ * revision after the read.
+ *
+ * A later start can miss an event. The window is about a millisecond and the client only appears slow, so
+ * this checks the start revision directly.
  */
 export function withoutGaps(
   scenario: EtcdScenario & Required<Pick<EtcdScenario, 'workload' | 'check'>>,
@@ -73,7 +77,7 @@ export function withoutGaps(
     ...scenario,
     workload: (client) =>
       scenario.workload(Object.assign(Object.create(client) as WorkloadClient, { etcd: noting(client) })),
-    check: (observed) => [scenario.check(observed), judgeGaps(observed)].flat(),
+    check: (observed) => [scenario.check(observed), checkWatchGaps(observed)].flat(),
   };
 }
 
@@ -99,18 +103,18 @@ function noting(client: WorkloadClient): EtcdClient {
   };
 }
 
-function judgeGaps(observed: Observed): PropertyReport {
+function checkWatchGaps(observed: Observed): PropertyReport {
   const waits = watching.of(observed);
   return {
     id: 'recipe/no-watch-gap',
-    guarantee: 'who reads and then waits, watches from the revision after the read (etcd: waitDelete)',
+    guarantee: 'a client that reads and then waits starts its watch at the revision after the read (etcd: waitDelete)',
     detail: msg('workload/watches', '{count} watches', { count: waits.length }),
     violations: waits
       .filter(({ data: { read, from } }) => from === 0 || from > read + 1)
       .map((wait) => ({
         ...msg(
           'workload/watch-gap',
-          '{client} has read revision {revision}, and does not watch from the next',
+          '{client} read revision {revision}, but did not start its watch at the next one',
           { client: nameOf(wait), revision: wait.data.read },
         ),
         atNs: wait.ns,
@@ -118,99 +122,102 @@ function judgeGaps(observed: Observed): PropertyReport {
   };
 }
 
-type Trouble = (story: EtcdNemesis) => Script;
+type FaultScript = (nemesis: EtcdNemesis) => Script;
 
-function someClient(story: EtcdNemesis): number {
-  return 1 + story.random.below(story.clientCount);
+function someClient(nemesis: EtcdNemesis): number {
+  return 1 + nemesis.random.below(nemesis.clientCount);
 }
 
-/** A client without the cluster, often for longer than its lease. */
-function* clientCutOff(story: EtcdNemesis): Script {
-  story.cutOffClient(someClient(story));
-  yield* story.sleepBetween(300, 6000);
-  story.heal();
+/** Partitions one client from the cluster, often for longer than its lease. */
+function* clientIsolated(nemesis: EtcdNemesis): Script {
+  nemesis.partitionClient(someClient(nemesis));
+  yield* nemesis.sleepBetween(300, 6000);
+  nemesis.heal();
 }
 
-/** A client that reaches only the old leader, which reaches nobody else. */
-function* clientWithOldLeader(story: EtcdNemesis): Script {
-  const leader = story.leader();
+/** Isolates the leader together with one client. */
+function* clientWithOldLeader(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
   if (leader === 0) return;
-  story.isolate(leader);
-  story.cutOffClient(someClient(story), story.others(leader));
-  yield* story.sleepBetween(500, 5000);
-  story.heal();
+  nemesis.isolate(leader);
+  nemesis.partitionClient(someClient(nemesis), nemesis.others(leader));
+  yield* nemesis.sleepBetween(500, 5000);
+  nemesis.heal();
 }
 
-function* leaderIsolated(story: EtcdNemesis): Script {
-  const leader = story.leader();
+function* leaderIsolated(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
   if (leader === 0) return;
-  story.isolate(leader);
-  yield* story.sleepBetween(300, 4000);
-  story.heal();
+  nemesis.isolate(leader);
+  yield* nemesis.sleepBetween(300, 4000);
+  nemesis.heal();
 }
 
-function* oneWay(story: EtcdNemesis): Script {
-  const side = story.some(1);
-  story.cutOneWay(side, story.others(...side));
-  yield* story.sleepBetween(300, 3000);
-  story.heal();
+function* oneWay(nemesis: EtcdNemesis): Script {
+  const side = nemesis.some(1);
+  nemesis.partitionOneWay(side, nemesis.others(...side));
+  yield* nemesis.sleepBetween(300, 3000);
+  nemesis.heal();
 }
 
-function* noMajority(story: EtcdNemesis): Script {
-  const victims = story.some(story.majority);
-  for (const member of victims) story.crash(member);
-  yield* story.sleepBetween(100, 2500);
-  for (const member of victims) story.restart(member);
+function* noMajority(nemesis: EtcdNemesis): Script {
+  const victims = nemesis.some(nemesis.majority);
+  for (const member of victims) nemesis.crash(member);
+  yield* nemesis.sleepBetween(100, 2500);
+  for (const member of victims) nemesis.restart(member);
 }
 
-function* leaderBounced(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  if (leader !== 0) yield* story.bounce(leader, story.random.between(50, 2500));
+function* leaderBounced(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  if (leader !== 0) yield* nemesis.bounce(leader, nemesis.random.between(50, 2500));
 }
 
-function* leaderPaused(story: EtcdNemesis): Script {
-  const leader = story.leader();
+function* leaderPaused(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
   if (leader === 0) return;
-  story.pause(leader);
-  yield* story.sleepBetween(300, 5000);
-  story.resume(leader);
+  nemesis.pause(leader);
+  yield* nemesis.sleepBetween(300, 5000);
+  nemesis.resume(leader);
 }
 
-function* slowDisks(story: EtcdNemesis): Script {
-  const syncMeanMs = story.random.between(20, 300);
-  const victims = story.some(story.random.between(1, story.members.length));
-  for (const member of victims) story.slowDisk(member, { syncMinMs: 5, syncMeanMs });
-  yield* story.sleepBetween(500, 4000);
-  for (const member of victims) story.slowDisk(member, usualDisk);
+function* slowDisks(nemesis: EtcdNemesis): Script {
+  const syncMeanMs = nemesis.random.between(20, 300);
+  const victims = nemesis.some(nemesis.random.between(1, nemesis.members.length));
+  for (const member of victims) nemesis.slowDisk(member, { syncMinMs: 5, syncMeanMs });
+  yield* nemesis.sleepBetween(500, 4000);
+  for (const member of victims) nemesis.slowDisk(member, usualDisk);
 }
 
-function* lossyLinks(story: EtcdNemesis): Script {
-  story.links({ lossPer10k: story.random.below(2000), delayMeanMs: story.random.between(1, 40) });
-  yield* story.sleepBetween(500, 3000);
-  story.links({});
+function* lossyLinks(nemesis: EtcdNemesis): Script {
+  nemesis.links({ lossPer10k: nemesis.random.below(2000), delayMeanMs: nemesis.random.between(1, 40) });
+  yield* nemesis.sleepBetween(500, 3000);
+  nemesis.links({});
 }
 
-/** Now and then what is asked is done, and no client hears of it: each has to find out what it has done before. */
-function* answersLost(story: EtcdNemesis): Script {
+/**
+ * Drops responses in bursts, so that requests succeed without the client knowing. Each recipe must discover
+ * its own earlier writes.
+ */
+function* responsesLost(nemesis: EtcdNemesis): Script {
   for (let left = 10; left > 0; left--) {
-    story.cutOneWay(story.members, story.clientEndpoints);
-    yield* story.sleepBetween(5, 60);
-    story.release(story.members, story.clientEndpoints);
-    yield* story.sleepBetween(20, 300);
+    nemesis.partitionOneWay(nemesis.members, nemesis.clientEndpoints);
+    yield* nemesis.sleepBetween(5, 60);
+    nemesis.release(nemesis.members, nemesis.clientEndpoints);
+    yield* nemesis.sleepBetween(20, 300);
   }
 }
 
-/** What was asked of one member arrives when clients have given it up, and have done it elsewhere. */
-function* requestsLate(story: EtcdNemesis): Script {
-  const slow = story.some(1);
-  story.hold(story.clientEndpoints, slow);
-  yield* story.sleepBetween(1000, 4000);
-  story.release(story.clientEndpoints, slow);
+/** Delays requests to one member until after the clients have timed out and retried elsewhere. */
+function* requestsLate(nemesis: EtcdNemesis): Script {
+  const slow = nemesis.some(1);
+  nemesis.hold(nemesis.clientEndpoints, slow);
+  yield* nemesis.sleepBetween(1000, 4000);
+  nemesis.release(nemesis.clientEndpoints, slow);
 }
 
-const troubles: readonly Trouble[] = [
-  clientCutOff,
-  clientCutOff,
+const faults: readonly FaultScript[] = [
+  clientIsolated,
+  clientIsolated,
   clientWithOldLeader,
   leaderIsolated,
   oneWay,
@@ -219,19 +226,19 @@ const troubles: readonly Trouble[] = [
   leaderPaused,
   slowDisks,
   lossyLinks,
-  answersLost,
+  responsesLost,
   requestsLate,
 ];
 
-/** What recipes have to live with: one trouble after the other, each over before the next. */
-export function* recipeTroubles(story: EtcdNemesis): Script {
-  yield* story.untilLeader();
+/** The nemesis of the recipe scenarios. It injects one random fault at a time. */
+export function* recipeNemesis(nemesis: EtcdNemesis): Script {
+  yield* nemesis.untilLeader();
   for (;;) {
-    yield* story.sleepBetween(200, 2500);
-    yield* story.random.pick(troubles)(story);
+    yield* nemesis.sleepBetween(200, 2500);
+    yield* nemesis.random.pick(faults)(nemesis);
   }
 }
 
-/** As `sentence`s put it. */
-export const troubleWords =
-  'while clients are cut off, leaders fall, members crash and pause, and disks are slow';
+/** Describes `recipeNemesis`, for use in scenario descriptions. */
+export const faultsDescription =
+  'while clients are partitioned, leaders fail, members crash and pause, and disks are slow';

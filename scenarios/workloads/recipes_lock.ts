@@ -1,6 +1,7 @@
 /**
- * Clients that take a lock and write to what it protects, and now and then sleep through their lease as a stopped process does. Two may
- * believe that they hold the lock; a write with the older token must be refused.
+ * Clients take a lock and write to the resource that it protects. Sometimes one pauses until its lease
+ * expires, so two clients both assume that they hold the lock. A write with the older fencing token must be
+ * rejected.
  */
 import type { EtcdClient } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
@@ -24,7 +25,7 @@ import { counted } from '../../sim/checkers/history/messages.ts';
 const ttlSeconds = 2;
 const lockName = bytes('lock');
 
-/** The parts of the workload that a test replaces to see it fail. */
+/** The parts of the workload that tests replace with broken versions. */
 export const lockParts = {
   lock: (session: Session) => new Mutex(session, lockName).lock(6000),
   write: (etcd: EtcdClient, token: number, value: string) =>
@@ -33,8 +34,8 @@ export const lockParts = {
 
 interface OwnerNote {
   readonly token: number;
-  readonly askedNs: number;
-  /** Until when the session's last answered renewal holds. */
+  readonly requestedNs: number;
+  /** The session is known to be alive until this time, given its last acknowledged renewal. */
   readonly sureUntilNs: number;
 }
 
@@ -45,7 +46,10 @@ const used = new Topic<{ readonly token: number; readonly accepted: boolean; rea
   'lock-used',
 );
 
-/** Each client takes the lock again and again and writes to what it protects; now and then it sleeps through its lease. */
+/**
+ * Each client repeatedly takes the lock and writes to the protected register. Sometimes it pauses until its
+ * lease expires.
+ */
 export function lockWorkload(parts: typeof lockParts = lockParts): Workload {
   return (client) => lockClient(client, parts);
 }
@@ -58,33 +62,33 @@ function* lockClient(client: WorkloadClient, parts: typeof lockParts): Script {
     if (opened.status !== 'ok') continue;
     const session = opened.value;
     for (let turn = random.between(1, 4); turn > 0 && !client.over; turn--) {
-      const askedNs = yield* etcd.now();
+      const requestedNs = yield* etcd.now();
       const owned = yield* parts.lock(session);
       if (owned.status === 'timeout') continue;
       if (owned.status !== 'ok') break;
-      yield* holdIt(client, session, owned.value, askedNs, parts);
+      yield* useLock(client, session, owned.value, requestedNs, parts);
       if (!(yield* session.isAlive())) break;
     }
     yield* session.close(3000);
   }
 }
 
-function* holdIt(
+function* useLock(
   client: WorkloadClient,
   session: Session,
   ownership: Ownership,
-  askedNs: number,
+  requestedNs: number,
   parts: typeof lockParts,
 ): Script {
   const { random, etcd } = client;
   const { token } = ownership;
-  held.note(client, { token, askedNs, sureUntilNs: yield* session.aliveUntilNs() });
-  const naps = random.chance(1, 5);
+  held.note(client, { token, requestedNs, sureUntilNs: yield* session.aliveUntilNs() });
+  const pauses = random.chance(1, 5);
   for (let write = random.between(1, 4); write > 0; write--) {
     yield* client.sleep(random.below(150));
     sure.note(client, { token, sureUntilNs: yield* session.aliveUntilNs() });
-    if (naps) {
-      // As a process that is stopped: nothing is renewed, and afterwards it goes on where it was.
+    if (pauses) {
+      // Simulate a process pause: stop renewing, then continue as if nothing had happened.
       yield* session.abandon();
       yield* client.sleep(random.between(1000, 7000));
     }
@@ -98,14 +102,14 @@ function* holdIt(
 function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[] {
   const given = new Map(releasing.of(observed).map(({ ns, data }) => [data.token, ns]));
   const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
-  return held.of(observed).map(({ client, ns, data: { token, askedNs, sureUntilNs } }) => {
+  return held.of(observed).map(({ client, ns, data: { token, requestedNs, sureUntilNs } }) => {
     const releasedNs = given.get(token) ?? null;
     const untilNs = Math.max(sureUntilNs, sures.get(token) ?? 0);
     return {
       resource: 'the lock',
       owner: `c${client}`,
       token,
-      callNs: askedNs,
+      callNs: requestedNs,
       returnNs: ns,
       releasedNs,
       sureUntilNs: Math.min(untilNs, releasedNs ?? Infinity),
@@ -114,7 +118,7 @@ function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[
 }
 
 function usesOf(observed: Observed): Use[] {
-  // The store's order: revisions are its time.
+  // Order the writes by revision, which is the order in which the store applied them.
   return used.of(observed).map(({ data }) => ({
     resource: 'the register',
     token: data.token,
@@ -129,7 +133,7 @@ export function exclusionOf(observed: Observed): ExclusionReport & { readonly re
   return { ...checkExclusion(holdsOf(observed), uses), refused };
 }
 
-export function judgeLock(observed: Observed): PropertyReport[] {
+export function checkLockRecipe(observed: Observed): PropertyReport[] {
   const holds = holdsOf(observed);
   const uses = used.of(observed);
   const { violations, overlaps, refused } = exclusionOf(observed);
@@ -143,9 +147,9 @@ export function judgeLock(observed: Observed): PropertyReport[] {
       {
         id: 'lock/single-holder',
         guarantee:
-          'tokens are unique and grow from holder to holder, and while a holder’s session is certainly alive nobody else gets the lock (etcd: concurrency.Mutex)',
+          'tokens are unique and increase from holder to holder, and no other client gets the lock while a holder’s session is known to be alive (etcd: concurrency.Mutex)',
       },
-      msg('workload/lock-holds', '{holds}, {overlaps} of them overlapping after a lease had ended', {
+      msg('workload/lock-holds', '{holds}, {overlaps} of them overlapping after a lease expired', {
         holds: counted(holds.length, 'hold'),
         overlaps,
       }),
@@ -156,9 +160,9 @@ export function judgeLock(observed: Observed): PropertyReport[] {
       {
         id: 'lock/fencing',
         guarantee:
-          'what the lock protects accepts no token lower than one it has accepted (Kleppmann 2016: fencing tokens)',
+          'the protected resource rejects any token lower than one that it has accepted (Kleppmann 2016: fencing tokens)',
       },
-      msg('workload/fenced-writes', '{writes}, {refused} refused', {
+      msg('workload/fenced-writes', '{writes}, {refused} rejected', {
         writes: counted(uses.length, 'write'),
         refused,
       }),

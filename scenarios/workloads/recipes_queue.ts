@@ -1,6 +1,6 @@
 /**
- * Producers and consumers on a queue, first in first out or by priority. A consumer may crash between taking an item and saying that it is
- * done; then it gets the item again.
+ * Producers and consumers on a FIFO or priority queue. If a consumer crashes between taking an item and
+ * acknowledging it, the item is redelivered.
  */
 import type { EtcdClient } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
@@ -9,17 +9,17 @@ import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/c
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, type Noted, Topic } from './recipes.ts';
+import { checkOf, type TopicRecord, Topic } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
 
-/** Either queue, as the workload uses it. */
+/** The interface that both queue types offer to the workload. */
 interface AnyQueue extends Pick<Queue, 'dequeue' | 'acknowledge'> {
   enqueue(value: ReturnType<typeof bytes>, priority: number): ReturnType<Queue['enqueue']>;
 }
 
-/** What makes the queue: a test replaces it to see it fail. */
+/** Creates the queue. Tests replace it with a broken version. */
 type MakeQueue = (etcd: EtcdClient) => AnyQueue;
 
 export const fifoQueue: MakeQueue = (etcd) => new Queue(etcd, bytes('queue'));
@@ -30,10 +30,13 @@ const put = new Topic<{ readonly value: string; readonly status: string }>('queu
 const taking = new Topic<null>('queue-taking');
 const took = new Topic<{ readonly value: string; readonly revision: number }>('queue-took');
 
-/** Consumers wait this long for an item; when the load is over, a queue that stays empty for so long is empty. */
-const patienceMs = 4000;
+/** How long a consumer waits for an item. After the load ends, a timeout means that the queue is drained. */
+const dequeueTimeoutMs = 4000;
 
-/** Odd clients put unique values in, even ones take them; a consumer may crash before it has said that it is done. */
+/**
+ * Odd-numbered clients enqueue unique values and even-numbered clients dequeue them. A consumer may crash
+ * before it acknowledges an item.
+ */
 export function queueWorkload(make: MakeQueue): Workload {
   return (client) => (client.number % 2 === 1 ? producer(client, make) : consumer(client, make));
 }
@@ -57,7 +60,7 @@ function* consumer(client: WorkloadClient, make: MakeQueue): Script {
   for (;;) {
     const isLast = client.over;
     taking.note(client, null);
-    const claim = yield* queue.dequeue(name, patienceMs);
+    const claim = yield* queue.dequeue(name, dequeueTimeoutMs);
     if (claim.status === 'timeout' && isLast) return;
     if (claim.status !== 'ok') continue;
     const { value, revision } = claim.value;
@@ -67,7 +70,7 @@ function* consumer(client: WorkloadClient, make: MakeQueue): Script {
   }
 }
 
-/** In the order of the notes of their ends. */
+/** Rebuilds the history: all enqueues, followed by all dequeues. */
 function queueOperations(observed: Observed): PriorityOperation[] {
   const priorities = new Map(putting.of(observed).map(({ data }) => [data.value, data.priority]));
   const ends = new Map(put.of(observed).map((note) => [note.data.value, note]));
@@ -79,16 +82,19 @@ function queueOperations(observed: Observed): PriorityOperation[] {
   return [...enqueues, ...dequeues(observed, priorities)];
 }
 
-/** What was taken in an attempt without an answer is only told by a later one: the dequeue began with the first of them. */
+/**
+ * An attempt that timed out may have claimed the item that a later attempt returns, so a dequeue starts at
+ * the first of those attempts.
+ */
 function dequeues(observed: Observed, priorities: ReadonlyMap<string, number>): PriorityOperation[] {
   const operations: PriorityOperation[] = [];
   const began = new Map<number, number>();
   const claims = new Set<number>();
-  const notes: Noted<{ readonly value: string; readonly revision: number } | null>[] = [
+  const notes: TopicRecord<{ readonly value: string; readonly revision: number } | null>[] = [
     ...taking.of(observed),
     ...took.of(observed),
   ];
-  // A client's "taking" and "took" alternate: at equal times the order within a client is that of the topics.
+  // Each client alternates between "taking" and "took". At equal times, sort "taking" first.
   notes.sort(
     (a, b) => a.ns - b.ns || Number(a.data !== null) - Number(b.data !== null) || a.client - b.client,
   );
@@ -99,32 +105,32 @@ function dequeues(observed: Observed, priorities: ReadonlyMap<string, number>): 
       continue;
     }
     began.delete(client);
-    // Told again after a crash.
+    // Skip a redelivery after a crash.
     if (claims.has(data.revision)) continue;
     claims.add(data.revision);
     const { value } = data;
     operations.push({ kind: 'dequeue', value, priority: priorities.get(value) ?? -1, callNs, returnNs: ns });
   }
-  // It may have taken one that nobody will be told of.
+  // An unfinished dequeue may have claimed an item that no client received.
   for (const callNs of began.values()) {
     operations.push({ kind: 'dequeue', value: null, priority: -1, callNs, returnNs: null });
   }
   return operations;
 }
 
-export function queueFacts(observed: Observed): { readonly toldAgain: number; readonly taken: number } {
+export function queueFacts(observed: Observed): { readonly redeliveries: number; readonly taken: number } {
   const all = took.of(observed);
   const claims = new Set(all.map(({ data }) => data.revision));
-  return { toldAgain: all.length - claims.size, taken: claims.size };
+  return { redeliveries: all.length - claims.size, taken: claims.size };
 }
 
 const onceGuarantee =
-  'what was put in is taken once, and in the end nothing is left (etcd: recipe.Queue, with claims)';
+  'every enqueued item is dequeued exactly once (etcd: recipe.Queue, with claims)';
 
-function judgeTaking(observed: Observed, isFifo: boolean): PropertyReport {
+function checkDelivery(observed: Observed, isFifo: boolean): PropertyReport {
   const operations = queueOperations(observed);
-  const { toldAgain, taken } = queueFacts(observed);
-  // A client that is alone has nobody who takes what it puts in.
+  const { redeliveries, taken } = queueFacts(observed);
+  // With a single client there is no consumer.
   const isDrained = observed.woundDown && observed.clients > 1;
   const found = checkQueue(operations, isDrained).filter(
     ({ rule }) => isFifo || rule !== 'first in, first out',
@@ -133,29 +139,29 @@ function judgeTaking(observed: Observed, isFifo: boolean): PropertyReport {
     isFifo
       ? { id: 'queue/fifo', guarantee: `${onceGuarantee}, first in, first out` }
       : { id: 'queue/exactly-once', guarantee: onceGuarantee },
-    msg('workload/queue-items', '{items} put in, {taken} taken, {redelivered} told again after a crash', {
+    msg('workload/queue-items', '{items} enqueued, {taken} dequeued, {redelivered} redelivered after a crash', {
       items: counted(operations.length - taken, 'item'),
       taken,
-      redelivered: toldAgain,
+      redelivered: redeliveries,
     }),
     found,
     (position) => operations[position]?.returnNs ?? operations[position]?.callNs ?? 0,
   );
 }
 
-export function judgeQueue(observed: Observed): PropertyReport[] {
-  return [judgeTaking(observed, true)];
+export function checkQueueRecipe(observed: Observed): PropertyReport[] {
+  return [checkDelivery(observed, true)];
 }
 
-export function judgePriorityQueue(observed: Observed): PropertyReport[] {
+export function checkPriorityQueueRecipe(observed: Observed): PropertyReport[] {
   const operations = queueOperations(observed);
   return [
-    judgeTaking(observed, false),
+    checkDelivery(observed, false),
     checkOf(
       {
         id: 'queue/priority-order',
         guarantee:
-          'nothing is taken while something more urgent is in the queue all the time (etcd: recipe.PriorityQueue)',
+          'no item is dequeued while a more urgent one is in the queue throughout (etcd: recipe.PriorityQueue)',
       },
       counted(queueFacts(observed).taken, 'item'),
       checkPriorities(operations),

@@ -1,5 +1,6 @@
 /**
- * The plain workload: clients read, write, swap and delete a handful of keys, which are judged one by one.
+ * The basic workload: clients get, put, compare-and-swap and delete a few keys. Each key is checked as an
+ * independent register.
  */
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -9,7 +10,7 @@ import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic
 export interface RegistersOptions extends Partial<TrafficOptions> {
   readonly keys: number;
   readonly pauseMeanMs: number;
-  /** Relative weights. */
+  /** The relative weight of each operation. */
   readonly get: number;
   readonly put: number;
   readonly compareAndSwap: number;
@@ -27,8 +28,9 @@ export const mixedRegisters: RegistersOptions = {
 };
 
 /**
- * Clients read, write, compare-and-swap and delete a handful of keys. Every written value is unique, so that a read tells which
- * write it saw; a swap expects the value its client saw last, so that some succeed and some don't.
+ * Returns a workload that gets, puts, compare-and-swaps and deletes a few keys. Every written value is
+ * unique, so a read identifies the write that it saw. A swap expects the value that its client last saw, so
+ * some swaps succeed and some fail.
  */
 export function registers(options: RegistersOptions): Workload {
   return amongAnyCalls({ ...trafficDefaults, ...options }, (client) => registerClient(client, options));

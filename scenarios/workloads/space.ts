@@ -1,4 +1,4 @@
-/** A database that is full (etcd: NOSPACE): what writers hear, and the last thing that a person does after making room. */
+/** The error that writers get when the database exceeds its quota (etcd's NOSPACE alarm). */
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -7,7 +7,7 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 export const noSpace = 'etcdserver: mvcc: database space exceeded';
 
-/** Members refuse what grows until their alarms are disarmed, however much room there is. */
+/** Disarms all alarms. Until then, members reject writes even if space has been freed. */
 export function* disarmAlarms({ etcd }: WorkloadClient): Script {
   const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
   if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return;
@@ -16,22 +16,28 @@ export function* disarmAlarms({ etcd }: WorkloadClient): Script {
   }
 }
 
-/** One alarm may be lost with its member or its leader. */
+/**
+ * Tolerate this many rejected writes without an alarm, because an alarm proposal can be lost in a crash or an
+ * election.
+ */
 const refusalsUnalarmedMax = 100;
 
-/** By the notes `full`, of a writer who was refused, and `alarm`, of who saw one. */
-export function judgeAlarms({ notes }: Observed): readonly PropertyReport[] {
+/**
+ * Checks that rejected writes raise an alarm. Clients must log `full` for each rejected write and `alarm`
+ * when they see an alarm.
+ */
+export function checkSpaceAlarm({ notes }: Observed): readonly PropertyReport[] {
   const refusals = notes.filter(({ topic }) => topic === 'full');
   const late = notes.some(({ topic }) => topic === 'alarm') ? undefined : refusals[refusalsUnalarmedMax];
   const summary = msg(
     'workload/missing-space-alarm',
-    'writes are refused for want of space, and no alarm says so',
+    'writes were rejected for lack of space, but no NOSPACE alarm was raised',
   );
   return [
     {
       id: 'etcd/space-alarm',
-      guarantee: 'A member that has no room for a write raises NOSPACE for all (etcd: space quota).',
-      detail: msg('workload/refusals', '{count} refusals', { count: refusals.length }),
+      guarantee: 'A member that has no space for a write raises a cluster-wide NOSPACE alarm (etcd: space quota).',
+      detail: msg('workload/refusals', '{count} rejected writes', { count: refusals.length }),
       violations: late === undefined ? [] : [{ ...summary, atNs: late.ns }],
     },
   ];

@@ -1,6 +1,6 @@
 /**
- * What workloads are made of: when a client asks (its pace), for which keys, what how often, and which clients do what. All draws are by
- * integers and from streams of their own, so that a change of one leaves the others as they were.
+ * Building blocks for workloads: pacing, key distributions, operation weights and client roles. All random
+ * draws use integer arithmetic, so they are identical on every JavaScript engine.
  */
 import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
@@ -12,40 +12,46 @@ import type { Script } from '../../sim/world/script.ts';
 
 export interface PaceOptions {
   /**
-   * `closed`: a client asks again some time after it was answered, so a slow cluster is asked less. `open`: operations arrive as they do,
-   * answered or not (Schroeder, Wierman, Harchol-Balter, "Open Versus Closed"); each client does one at a time, so that `clients` is
-   * the most that are under way, and what arrives meanwhile waits in line.
+   * The load model (Schroeder, Wierman, Harchol-Balter, "Open Versus Closed"). Default: `closed`.
+   *
+   * - `closed`: a client starts its next operation some time after the last response, so a slow cluster gets
+   *   less load.
+   * - `open`: operations arrive regardless of responses. Each client still runs one at a time, and later
+   *   arrivals wait in its queue.
    */
   readonly loop: 'closed' | 'open';
-  /** Mean time of one client from an answer to the next operation (closed), or between two arrivals (open), in ms. */
+  /**
+   * The mean time from a response to the client's next operation (closed loop), or between its arrivals (open
+   * loop). Default: 40.
+   */
   readonly pauseMeanMs: number;
-  /** Open: arrivals that wait for one client; a further one is turned away. */
+  /** The length of each client's queue in an open loop. Further arrivals are dropped. Default: 16. */
   readonly waitingMax: number;
 }
 
 export const paceDefaults: PaceOptions = { loop: 'closed', pauseMeanMs: 40, waitingMax: 16 };
 
-/** What a client notes when arrivals were turned away: how many, since it last had time. */
+/** The topic under which a client logs the number of arrivals dropped since its last operation. */
 export const turnedAwayTopic = 'turned-away';
 
-/** Says when a client does its next operation. */
+/** Schedules a client's operations. */
 export class Pace {
   private readonly client: WorkloadClient;
   private readonly options: PaceOptions;
-  /** Of its own, so that what the operations draw does not depend on how many arrive. */
+  /** A separate random stream, so that the number of arrivals does not affect the operations' draws. */
   private readonly arrivals: RandomStream;
   private nextNs = -1;
   private waiting = 0;
 
   constructor(client: WorkloadClient, options: PaceOptions) {
     const { loop, pauseMeanMs } = options;
-    assert(loop === 'closed' || pauseMeanMs > 0, 'an open loop needs time between two arrivals');
+    assert(loop === 'closed' || pauseMeanMs > 0, 'pauseMeanMs must be greater than 0 in an open loop');
     this.client = client;
     this.options = options;
     this.arrivals = client.random.fork('arrivals');
   }
 
-  /** Comes back when the next operation is due. */
+  /** Waits until the next operation is due. */
   *next(): Script {
     const { client, options } = this;
     if (options.loop === 'open') yield* this.nextArrival();
@@ -75,24 +81,33 @@ export class Pace {
   }
 }
 
-/** Which of its keys a client asks for how often. */
+/** The distribution from which a client picks keys. */
 export type KeyChoice =
   | { readonly kind: 'uniform' }
-  /** The key of rank r is asked for 1/r as often as the first (Zipf's law with exponent 1; YCSB's "zipfian" has 0.99). */
+  /**
+   * The key of rank r is picked 1/r as often as the first (Zipf's law with exponent 1; YCSB's "zipfian" uses
+   * 0.99).
+   */
   | { readonly kind: 'zipfian' }
-  /** The first `hotKeys` keys get `hotPercent` of a hundred draws, all others share the rest (YCSB's "hotspot"). */
+  /**
+   * The first `hotKeys` keys get `hotPercent` percent of the picks, and the others share the rest (YCSB's
+   * "hotspot").
+   */
   | { readonly kind: 'hotSpot'; readonly hotKeys: number; readonly hotPercent: number };
 
 export const uniformKeys: KeyChoice = { kind: 'uniform' };
 
-/** A zipfian table has no more ranks, so that its weights, in 1/2^24 of the first, add up to less than 2^32. */
+/**
+ * The maximum number of zipfian keys. It keeps the sum of the weights below 2^32, with a first weight of
+ * 2^24.
+ */
 export const zipfRanksMax = 65_536;
 const firstWeight = 2 ** 24;
 
-/** Draws positions of keys, with integers only. The lower a position, the hotter. */
+/** Picks key positions using integer arithmetic. Lower positions are hotter. */
 export class KeyPicker {
   private readonly choice: KeyChoice;
-  /** Entry r: the weights of ranks 0 to r together. It grows with the ranks that are asked for. */
+  /** Element r is the total weight of ranks 0 to r. Extended on demand. */
   private readonly cumulative: number[] = [];
 
   constructor(choice: KeyChoice) {
@@ -104,7 +119,7 @@ export class KeyPicker {
     this.choice = choice;
   }
 
-  /** A position in [0, count). */
+  /** Returns a position in [0, count). */
   pick(random: RandomStream, count: number): number {
     const { choice } = this;
     if (choice.kind === 'uniform') return random.below(count);
@@ -114,7 +129,9 @@ export class KeyPicker {
     return random.between(hot, count - 1);
   }
 
-  /** `wanted` different positions in [0, count): of one that is taken, the next that is free. */
+  /**
+   * Returns up to `wanted` distinct positions in [0, count). On a collision, it takes the next free position.
+   */
   pickDistinct(random: RandomStream, count: number, wanted: number): number[] {
     const positions = Array.from({ length: count }, (_, position) => position);
     if (this.choice.kind === 'uniform') return random.shuffle(positions).slice(0, wanted);
@@ -145,10 +162,10 @@ export class KeyPicker {
   }
 }
 
-/** What to do how often, as relative weights. A weight of 0 means never. */
+/** The relative weight of each choice. A weight of 0 means never. */
 export type Weights<Choice extends string> = Readonly<Partial<Record<Choice, number>>>;
 
-/** Draws by weight, in the order in which the weights are written. */
+/** Picks a choice by weight. The result for a given seed depends on the order of the keys in `weights`. */
 export function pickWeighted<Choice extends string>(random: RandomStream, weights: Weights<Choice>): Choice {
   const choices = Object.entries(weights) as [Choice, number][];
   let left = random.below(choices.reduce((sum, [, weight]) => sum + weight, 0));
@@ -156,13 +173,13 @@ export function pickWeighted<Choice extends string>(random: RandomStream, weight
     if (left < weight) return choice;
     left -= weight;
   }
-  assert(false, 'the weights add up');
+  assert(false, 'the draw must be less than the sum of the weights');
 }
 
-/** What all mixes have in common: when a client asks, and for which keys. */
+/** The options shared by all traffic workloads: pacing and key distribution. */
 export interface TrafficOptions extends PaceOptions {
   readonly keyChoice: KeyChoice;
-  /** Of a hundred clients so many use all of the API instead (any_calls.ts). */
+  /** The percentage of clients that send random requests from the whole API instead (any_calls.ts). */
   readonly anyCallsPer100: number;
 }
 
@@ -172,13 +189,13 @@ export const trafficDefaults: TrafficOptions = {
   anyCallsPer100: 0,
 };
 
-/** One client that does one operation after the other for as long as it is let. */
+/** The base class of a client that runs operations in sequence until it is stopped. */
 export abstract class Traffic {
   protected readonly client: WorkloadClient;
   protected readonly etcd: EtcdClient;
   protected readonly random: RandomStream;
   protected readonly picker: KeyPicker;
-  /** The newest revision that this client was answered at. */
+  /** The highest revision that this client has seen in a response. */
   protected lastRevision = 1;
   private readonly pace: Pace;
   private written = 0;
@@ -198,14 +215,14 @@ export abstract class Traffic {
     }
   }
 
-  /** The next operation, to its answer. */
+  /** Runs the next operation to completion. */
   protected abstract next(): Script;
 
-  protected heard(revision: number): void {
+  protected observeRevision(revision: number): void {
     this.lastRevision = Math.max(this.lastRevision, revision);
   }
 
-  /** No two writes of a run write the same, so that a read tells whose write it saw. */
+  /** Returns a value that is unique within the run, so that a read identifies the write that it saw. */
   protected value(): string {
     return `c${this.client.number}.${++this.written}`;
   }
@@ -216,7 +233,10 @@ export interface Role {
   readonly workload: Workload;
 }
 
-/** Clients with different tasks: the first so many do the first role's, the next the second's, and all others `rest`. */
+/**
+ * Assigns workloads by client number. Each role takes its number of clients in order, and the remaining
+ * clients run `rest`.
+ */
 export function roles(counted: readonly Role[], rest: Workload): Workload {
   return (client) => {
     let before = 0;
@@ -228,7 +248,7 @@ export function roles(counted: readonly Role[], rest: Workload): Workload {
   };
 }
 
-/** A goal that is reached when a client has noted something under this topic. */
+/** Returns a goal that is reached when any client logs a record under `topic`. */
 export function noted(goal: string, topic: string): Goal {
   return { goal, when: ({ notes }) => notes.some((note) => note.topic === topic) };
 }

@@ -1,6 +1,7 @@
 /**
- * Clients that must not notice how badly others behave. They read and write as ever, and note each call that failed or that took long;
- * `judgeUndisturbed` allows none. For stories in which no member is harmed: else a call may wait for an election.
+ * Well-behaved clients that must not be affected by misbehaving ones. They run `registers` and record every
+ * failed or slow request, and `checkUndisturbed` allows none. Use this only in scenarios without member
+ * faults, where no request has to wait for an election.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
@@ -10,14 +11,14 @@ import { type RegistersOptions, registers } from './registers.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
-/** Ten times what a call takes on the usual disks and links. */
+/** Ten times the latency of a request with the default disks and links. */
 const waitMsMax = 300;
 
 type KeyCalls = Pick<WorkloadClient, 'get' | 'put' | 'delete' | 'compareAndSwap'>;
 
 export function undisturbed(options: RegistersOptions): Workload {
   return (client) => {
-    // Before there is a leader, calls wait or fail, whoever else is there.
+    // Ignore requests until one succeeds, because they wait or fail until a leader is elected.
     let isServed = false;
     function* timed<Value>(
       kind: string,
@@ -48,7 +49,7 @@ export function undisturbed(options: RegistersOptions): Workload {
   };
 }
 
-/** A call that was slow or failed. */
+/** A slow or failed request. */
 interface Disturbance {
   readonly kind: string;
   readonly key: string;
@@ -59,19 +60,19 @@ interface Disturbance {
 function describeDisturbance(client: number, { error, ...call }: Disturbance): StructuredMessage {
   return error === null
     ? msg('workload/call-delayed', 'c{client}: a {kind} of {key} took {waitedMs} ms', { client, ...call })
-    : msg('workload/call-failed', 'c{client}: a {kind} of {key} was answered "{error}" after {waitedMs} ms', {
+    : msg('workload/call-failed', 'c{client}: a {kind} of {key} failed with "{error}" after {waitedMs} ms', {
         client,
         error,
         ...call,
       });
 }
 
-export function judgeUndisturbed({ notes }: Observed): readonly PropertyReport[] {
+export function checkUndisturbed({ notes }: Observed): readonly PropertyReport[] {
   const found = notes.filter(({ topic }) => topic === 'disturbed');
   return [
     {
       id: 'etcd/client-isolation',
-      guarantee: `Whatever other clients do, a call is answered, and within ${waitMsMax} ms.`,
+      guarantee: `Whatever other clients do, every request succeeds within ${waitMsMax} ms.`,
       violations: found.map(({ client, data, ns }) => ({
         ...describeDisturbance(client, data as Disturbance),
         atNs: ns,

@@ -1,5 +1,6 @@
 /**
- * Programs beside the members, which write, compare and read a few nodes by the v2 API. All answers must be those of one order.
+ * Clients on the members' machines that write, compare and read a few nodes through the v2 API. The history
+ * must be linearizable.
  */
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
@@ -12,14 +13,14 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 export interface V2TrafficOptions {
-  /** Members that run programs: each client asks another one from time to time. */
+  /** The number of members. Each client rotates through them. */
   readonly members: number;
   readonly pauseMeanMs: number;
-  /** Of a hundred writes, how many last for a second or two only. */
-  readonly livingPer100: number;
-  /** Default: no refresh and no createInOrder. */
+  /** The percentage of writes with a TTL of 1 or 2 seconds. */
+  readonly ttlPer100: number;
+  /** The operation weights. The default omits `refresh` and `createInOrder`. */
   readonly mix?: Weights<V2Choice>;
-  /** Paths of the files; default: two, and two in `/d`. */
+  /** The paths of the nodes. Default: `/a`, `/b`, `/d/x` and `/d/y`. */
   readonly keys?: readonly string[];
 }
 
@@ -37,15 +38,21 @@ const usualMix: Weights<V2Choice> = {
 
 const usualKeys = ['/a', '/b', '/d/x', '/d/y'] as const;
 const directory = '/d';
-/** Where a createInOrder puts its nodes. */
+/** The directory in which `createInOrder` creates nodes. */
 const queue = '/q';
-/** After so many operations a client asks another member. */
+/** A client switches to the next member after this many operations. */
 const operationsPerMember = 10;
-/** The search for an order gives up after this, and is tried with the first half of the history. */
+/**
+ * The step limit of the linearizability search. When it is exceeded, the first half of the history is checked
+ * instead.
+ */
 const stepsMax = 150_000;
 export const halvingsMax = 4;
 
-/** Reads, writes and compares on a few nodes of the v2 store, two of them in a directory that comes and goes. */
+/**
+ * Returns a workload that reads, writes and compares a few v2 nodes. Two of them are in a directory that is
+ * repeatedly deleted and recreated.
+ */
 export function v2Traffic(options: V2TrafficOptions): Workload {
   const { members, pauseMeanMs } = options;
   return function* (client): Script {
@@ -66,13 +73,13 @@ function requestOf(
   { random }: WorkloadClient,
   value: string,
   seen: { readonly value: string; readonly index: number },
-  { livingPer100, mix = usualMix, keys = usualKeys }: V2TrafficOptions,
+  { ttlPer100, mix = usualMix, keys = usualKeys }: V2TrafficOptions,
 ): V2Request {
   const kind = pickWeighted(random, mix);
   const key = random.pick(keys);
-  const ttl = random.chance(livingPer100, 100) ? { ttl: random.between(1, 2) } : {};
+  const ttl = random.chance(ttlPer100, 100) ? { ttl: random.between(1, 2) } : {};
   const [prevValue, prevIndex] = [seen.value, seen.index];
-  // With both of them one may hold, and the other not.
+  // With both conditions, one may hold while the other fails.
   const both = { prevValue, prevIndex: prevIndex + random.below(2) };
   const compared = random.pick([{ prevValue }, { prevIndex }, both]);
   const comparison = seen.value === '' ? { prevIndex: seen.index } : compared;
@@ -97,8 +104,11 @@ function requestOf(
 interface Invocation extends Pick<V2Operation, 'id' | 'input' | 'callNs' | 'callSequence'> {}
 interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 'returnSequence'> {}
 
-/** All answers must be those of one order. What nobody was told of may have happened at any time after it was asked for. */
-export function judgeV2({ notes }: Observed): readonly PropertyReport[] {
+/**
+ * Checks that the v2 history is linearizable. An operation without a response may take effect at any time
+ * after its call.
+ */
+export function checkV2Traffic({ notes }: Observed): readonly PropertyReport[] {
   const history = historyOf(notes);
   let { length } = history;
   for (let halvings = 0; halvings <= halvingsMax; halvings++, length >>= 1) {
@@ -114,7 +124,7 @@ export function judgeV2({ notes }: Observed): readonly PropertyReport[] {
   return [
     {
       ...v2Guarantee,
-      detail: msg('workload/no-operations-checked', 'none of {total} operations could be judged', {
+      detail: msg('workload/no-operations-checked', 'none of {total} operations could be checked', {
         total: history.length,
       }),
       violations: [],
@@ -122,26 +132,26 @@ export function judgeV2({ notes }: Observed): readonly PropertyReport[] {
   ];
 }
 
-/** In the order of their calls. */
+/** Returns the v2 operations in call order. */
 export function historyOf(notes: Observed['notes']): readonly V2Operation[] {
   const returned = new Map<number, Returned>();
   for (const { topic, data } of notes)
-    if (topic === 'v2-told') returned.set((data as Returned).id, data as Returned);
+    if (topic === 'v2-response') returned.set((data as Returned).id, data as Returned);
   return notes
-    .filter(({ topic }) => topic === 'v2-asked')
+    .filter(({ topic }) => topic === 'v2-request')
     .map(({ client, data }) => {
       const invocation = data as Invocation;
-      const answer = returned.get(invocation.id) ?? unanswered;
-      return { process: invocation.id, client: `c${client}`, ...invocation, ...answer };
+      const completion = returned.get(invocation.id) ?? noResponse;
+      return { process: invocation.id, client: `c${client}`, ...invocation, ...completion };
     });
 }
 
-/** The first so many operations, as they looked when the next one was called. */
+/** Returns the first `length` operations, as they stood when the next one was called. */
 export function firstOf(history: readonly V2Operation[], length: number): readonly V2Operation[] {
   const endNs = history[length]?.callNs ?? Infinity;
   return history
     .slice(0, length)
-    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...unanswered } : each));
+    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...noResponse } : each));
 }
 
-const unanswered = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;
+const noResponse = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;

@@ -1,13 +1,13 @@
 /**
- * Clients that follow a node by the v2 API: ask for the index behind the last they heard of, and read and go on where that is cleared.
- * `judgeV2Watches` holds what they heard against the answers to all operations.
+ * Clients that watch a node through the v2 API. `checkV2Watchers` compares the events that they received with
+ * the responses to all operations.
  */
 import { type V2WatchGuarantee, v2WatchGuarantees } from '../../sim/services/etcd/checkers/v2/evidence.ts';
 import type { V2Operation, V2Watch, V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import { type OpenV2Watch, type V2WatchAsked, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
+import { type OpenV2Watch, type V2WatchRequested, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
@@ -16,21 +16,21 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 export interface V2WatcherOptions {
-  /** Members that run programs. */
+  /** The number of members that a watcher can connect to. */
   readonly members: number;
   readonly key: string;
   readonly recursive: boolean;
   readonly stream: boolean;
-  /** The longest time that it spends on what it heard. */
+  /** The longest time that the watcher spends processing an event. */
   readonly pauseMsMax: number;
-  /** Of a thousand events, after how many it is away for long. */
+  /** The number of events per 1,000 after which the watcher pauses for `absenceMs`. */
   readonly absencesPer1000: number;
   readonly absenceMs: number;
 }
 
 /**
- * What watchers noted. `settled`: all was over, its member had answered a quorum read that was asked for at `callNs`, and the watch, which
- * is left open, had told all it had to tell.
+ * The topics that watchers log. `settled` means that the load was over, the member had served a quorum read
+ * sent at `callNs`, and the still-open watch had delivered all its events.
  */
 export const v2WatcherTopics = {
   cleared: 'v2-watch-cleared',
@@ -38,16 +38,16 @@ export const v2WatcherTopics = {
   settled: 'v2-watch-settled',
 } as const;
 
-/** So long it waits on one answer before it asks again, maybe another member. */
-const patienceMsMax = 1500;
+/** The longest wait for an event before the watcher reconnects, possibly to another member. */
+const eventWaitMsMax = 1500;
 const retryMs = 50;
-/** So long it listens after the quorum read. */
+/** How long the watcher waits for further events after the quorum read. */
 const settleMs = 200;
 
 /**
- * Follows a node as clients of etcd's v2 API do: it asks for the index behind the last one that it heard of, and if the events from
- * there on are cleared it reads what is there and goes on behind the index at which it was refused. When the load is over it listens until
- * it can have missed nothing.
+ * Returns a workload that watches a node as v2 clients do: it requests the index after the last event that it
+ * received. If that index has been cleared, it reads the node and continues after the index in the error.
+ * Once the load ends, it keeps watching until it cannot have missed an event.
  */
 export function v2Watcher(options: V2WatcherOptions): Workload {
   const { members, key, recursive, stream } = options;
@@ -75,7 +75,7 @@ export function v2Watcher(options: V2WatcherOptions): Workload {
   };
 }
 
-/** Reads one answer to its end, or until nothing comes. Returns the next index to ask for. */
+/** Reads one watch response until it ends or times out. Returns the next index to request. */
 function* read(
   client: WorkloadClient,
   watch: OpenV2Watch,
@@ -85,10 +85,10 @@ function* read(
   const { random } = client;
   let next = waitIndex === 0 ? watch.etcdIndex + 1 : waitIndex;
   while (!watch.isOver) {
-    const event: V2WatchEvent | null = yield* watch.next(random.between(100, patienceMsMax));
+    const event: V2WatchEvent | null = yield* watch.next(random.between(100, eventWaitMsMax));
     if (event === null) break;
     next = event.index + 1;
-    // Of what is past etcd tells a stream the first event and no more.
+    // For a past index, etcd sends a stream only the first event.
     if (event.index <= watch.etcdIndex) watch.end();
     if (client.over) continue;
     if (random.chance(absencesPer1000, 1000)) yield* client.sleep(absenceMs);
@@ -98,7 +98,10 @@ function* read(
   return next;
 }
 
-/** A watch that has been silent: waits until its member knows all that was done, and it has nothing more to tell. False: it ended. */
+/**
+ * Waits until the member is up to date and the watch has no more events. Returns false if the watch ends
+ * first.
+ */
 function* isSettled(client: WorkloadClient, watch: OpenV2Watch, member: number): Script<boolean> {
   while (!watch.isOver) {
     const callNs = yield* client.etcd.now();
@@ -111,14 +114,17 @@ function* isSettled(client: WorkloadClient, watch: OpenV2Watch, member: number):
   return false;
 }
 
-/** Histories are ten times as long as those of the traffic alone; what watchers heard is judged without a search. */
+/**
+ * A lower step limit, because these histories are ten times longer than those of `v2Traffic` alone. Watch
+ * events are checked without a search.
+ */
 const usualStepsMax = 30_000;
 
 /**
- * Operations and watches of the v2 API together. What watchers heard is judged whole; where the search for an order of the operations
- * gives up, it is tried with the first half of the history.
+ * Checks v2 operations and watches together. All watch events are checked. If the linearizability search
+ * exceeds `stepsMax`, it is retried on the first half of the history.
  */
-export function judgeV2Watches(
+export function checkV2Watchers(
   { notes }: Pick<Observed, 'notes'>,
   stepsMax = usualStepsMax,
 ): readonly PropertyReport[] {
@@ -128,7 +134,7 @@ export function judgeV2Watches(
   const whole = checkV2History({ operations, watches }, { stepsMax, settled });
   let events = 0;
   for (const watch of watches) events += watch.events.length;
-  const heard = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): PropertyReport => {
+  const watchReports = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): PropertyReport => {
     const violations = whole.violations.filter((each) => each.guarantee === guarantee);
     return {
       ...v2WatchGuarantees[guarantee],
@@ -139,7 +145,7 @@ export function judgeV2Watches(
       violations: violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
     };
   });
-  return [storeCheck(operations, watches, whole, stepsMax), ...heard];
+  return [storeCheck(operations, watches, whole, stepsMax), ...watchReports];
 }
 
 function storeCheck(
@@ -159,7 +165,7 @@ function storeCheck(
   if (store.verdict === 'unknown') {
     return {
       ...v2Guarantee,
-      detail: msg('workload/no-operations-checked', 'none of {total} operations could be judged', {
+      detail: msg('workload/no-operations-checked', 'none of {total} operations could be checked', {
         total: operations.length,
       }),
       violations: [],
@@ -175,7 +181,7 @@ function storeCheck(
   };
 }
 
-/** As they looked at this time. */
+/** Returns the watches as they stood at `endNs`. */
 function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Watch[] {
   return watches
     .filter(({ callNs }) => callNs < endNs)
@@ -186,7 +192,10 @@ function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Wa
     }));
 }
 
-/** The last index told before the first of the quorum reads behind which the watches were left open; 0: not all of them were. */
+/**
+ * Returns the highest index acknowledged before the earliest settling quorum read, or 0 if an open watch has
+ * not settled.
+ */
 function settledIndex(
   notes: Observed['notes'],
   operations: readonly V2Operation[],
@@ -207,32 +216,32 @@ function settledIndex(
   return settled;
 }
 
-interface Kept {
-  readonly asked: V2WatchAsked;
+interface WatchRecord {
+  readonly request: V2WatchRequested;
   readonly client: string;
   readonly events: V2WatchEvent[];
   readonly skips: Skip[];
   returnNs: number | null;
 }
 
-/** A snapshot took the place of the member's store, at this index then. */
+/** A snapshot at `index` replaced the member's store at `atNs`. */
 interface Skip {
   readonly index: number;
   readonly atNs: number;
 }
 
-/** In the order of their calls. */
+/** Returns the v2 watches in call order. */
 export function watchesOf(notes: Observed['notes']): readonly V2Watch[] {
-  const kept = new Map<number, Kept>();
+  const kept = new Map<number, WatchRecord>();
   for (const { topic, client, ns, data } of notes) {
-    if (topic === v2WatchTopics.asked) {
-      const asked = data as V2WatchAsked;
-      kept.set(asked.id, { asked, client: `c${client}`, events: [], skips: [], returnNs: null });
+    if (topic === v2WatchTopics.requested) {
+      const request = data as V2WatchRequested;
+      kept.set(request.id, { request, client: `c${client}`, events: [], skips: [], returnNs: null });
       continue;
     }
     const watch = kept.get((data as { readonly id?: number } | null)?.id ?? 0);
     if (watch === undefined) continue;
-    if (topic === v2WatchTopics.heard) {
+    if (topic === v2WatchTopics.received) {
       watch.events.push((data as { readonly event: V2WatchEvent }).event);
     } else if (topic === v2WatchTopics.skipped) {
       watch.skips.push({ index: (data as { readonly index: number }).index, atNs: ns });
@@ -242,12 +251,12 @@ export function watchesOf(notes: Observed['notes']): readonly V2Watch[] {
 }
 
 /**
- * Who waits at a member whose store is replaced by a snapshot hears nothing of what that jumped over, in etcd, too: from there on it is
- * judged as a watch that began then.
+ * Splits a watch at each snapshot. As in real etcd, a watcher gets no events for the changes that a snapshot
+ * skips, so the rest is checked as a new watch.
  */
-function partsOf({ asked, client, events, skips, returnNs }: Kept): readonly V2Watch[] {
+function partsOf({ request, client, events, skips, returnNs }: WatchRecord): readonly V2Watch[] {
   const parts: V2Watch[] = [];
-  let rest: V2Watch = { ...asked, client, events, returnNs };
+  let rest: V2Watch = { ...request, client, events, returnNs };
   for (const { index, atNs } of skips) {
     const before = rest.events.filter((event) => event.index <= index);
     parts.push({ ...rest, returnNs: atNs, events: before });

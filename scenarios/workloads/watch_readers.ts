@@ -1,27 +1,31 @@
-/**
- * Clients that only watch, from the past, now and the future, and the client that compacts the history behind them.
- */
+/** Clients that watch from past, current and future revisions, and a client that compacts the history. */
 import type { ByteString } from '../../core/base/bytes.ts';
-import type { WatchAnswer, WatchHandle } from '../../core/client/api.ts';
+import type { WatchUpdate, WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 export interface WatchReaderOptions {
-  /** What to watch. */
+  /** The key range to watch. */
   readonly key: ByteString;
   readonly range_end: ByteString;
-  /** Watchers begin up to so many revisions before or behind the present one. */
+  /** Watches start up to this many revisions before or after the current one. Default: 100. */
   readonly offsetMax: number;
-  /** How long one watch is read, on average. */
+  /** The mean time for which a watch is read. Default: 1500. */
   readonly watchMeanMs: number;
-  /** Watches of one client at a time, on one stream. */
+  /** The number of concurrent watches per client, all on one stream. Default: 3. */
   readonly watches: number;
-  /** Clients ask the member they are at for the present revision, so that they stay when it is cut off from the others. */
+  /**
+   * Get the current revision with a serializable read, so that a client stays on its member during a
+   * partition. Default: false.
+   */
   readonly stays: boolean;
-  /** Now and then they ask for a watch from a negative revision, which is to be refused. */
-  readonly asksNonsense: boolean;
-  /** Up to so many watches from the past join the others on their stream, one now and then. */
+  /** Occasionally request a watch from a negative revision, which must be rejected. Default: false. */
+  readonly triesNegativeRevision: boolean;
+  /**
+   * The maximum number of extra watches from past revisions that are added to the stream over time. Default:
+   * 0.
+   */
   readonly joining: number;
 }
 
@@ -30,11 +34,14 @@ const watchReaderDefaults = {
   watchMeanMs: 1500,
   watches: 3,
   stays: false,
-  asksNonsense: false,
+  triesNegativeRevision: false,
   joining: 0,
 } as const;
 
-/** Clients that only watch: from the past, from now and from the future, with previous pairs and bookmarks. */
+/**
+ * Returns a workload that only watches, from past, current and future revisions, with previous values and
+ * progress notifications.
+ */
 export function watchReaders(
   options: Partial<WatchReaderOptions> & Pick<WatchReaderOptions, 'key' | 'range_end'>,
 ): Workload {
@@ -49,7 +56,7 @@ function* readWatches(client: WorkloadClient, options: WatchReaderOptions): Scri
   }
 }
 
-/** 0 now and then: from now on. -1: nobody told the present revision. */
+/** Picks a start revision. Returns 0 to watch from now, or -1 if reading the current revision failed. */
 function* startRevision({ etcd, random }: WorkloadClient, options: WatchReaderOptions): Script<number> {
   if (random.chance(1, 5)) return 0;
   const { key, range_end, stays } = options;
@@ -64,15 +71,18 @@ function* startRevision({ etcd, random }: WorkloadClient, options: WatchReaderOp
   return Math.max(1, now.response.header.revision + random.between(-offsetMax, offsetMax));
 }
 
-/** Some watches from this revision on, read one after the other in turns for a while; one that was compacted goes on behind that. */
+/**
+ * Opens several watches from `start` and reads them in random order for a while. A compacted watch restarts
+ * at the compaction revision.
+ */
 function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: number): Script {
   const { etcd, random } = client;
   const { key, range_end } = options;
   const create = { key, range_end, prev_kv: true, progress_notify: true, fragment: random.chance(1, 2) };
   const watches: WatchHandle[] = [];
-  if (options.asksNonsense && random.chance(1, 4)) {
+  if (options.triesNegativeRevision && random.chance(1, 4)) {
     watches.push(yield* etcd.watch({ ...create, start_revision: -1 }));
-    client.note('nonsense', {});
+    client.note('negative-revision', {});
   }
   for (let i = 0; i < options.watches; i++) {
     const own = start === 0 || i === 0 ? start : start + i * 10;
@@ -86,13 +96,13 @@ function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: n
     }
     const at = random.below(watches.length);
     const watch = watches[at] as WatchHandle;
-    const answer: WatchAnswer | null = yield* watch.next(1 + random.below(40));
-    if (answer?.kind === 'compacted') {
+    const response: WatchUpdate | null = yield* watch.next(1 + random.below(40));
+    if (response?.kind === 'compacted') {
       yield* watch.cancel();
-      watches[at] = yield* etcd.watch({ ...create, start_revision: answer.compactRevision });
-    } else if (answer?.kind === 'canceled') {
+      watches[at] = yield* etcd.watch({ ...create, start_revision: response.compactRevision });
+    } else if (response?.kind === 'canceled') {
       yield* etcd.sleep(1);
-    } else if (answer === null && random.chance(1, 4)) {
+    } else if (response === null && random.chance(1, 4)) {
       yield* watch.progress();
     }
   }
@@ -101,11 +111,17 @@ function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: n
 
 export interface CompactorOptions {
   readonly intervalMs: number;
-  /** Compactions may ask for revisions up to this many behind the present one, to be refused. */
+  /**
+   * Compactions may request revisions up to this far beyond the current one, which must be rejected. Default:
+   * 5.
+   */
   readonly beyond: number;
 }
 
-/** etcd's robustness suite: every 200 ms at any revision from the last compacted one to a little beyond the present. */
+/**
+ * As in etcd's robustness suite: compact every 200 ms, at a revision between the last compaction and slightly
+ * beyond the current one.
+ */
 const compactorDefaults: CompactorOptions = { intervalMs: 200, beyond: 5 };
 
 export function compactor(options: Partial<CompactorOptions> = {}): Workload {

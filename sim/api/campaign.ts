@@ -8,47 +8,48 @@ import {
   type SwarmRun,
   swarmRuns,
 } from '../search/swarm.ts';
-import { optionsFor, type RunAnswer, type Runner, type RunSettings } from './swarm_runs.ts';
+import { optionsFor, type RunOutcome, type Runner, type RunSettings } from './swarm_runs.ts';
 
 export interface Campaign {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
-  /** The scenario of a name of the plan, or of the canary. */
+  /** Looks up a scenario of the plan, or the canary's, by name. */
   readonly scenarioFor: (name: string) => CompleteScenario;
-  /** Results of earlier sessions: their runs are not made again. */
+  /** The results of earlier sessions. Those runs are skipped. */
   readonly before: readonly SwarmResult[];
-  /** Real time after which no further run is begun; Infinity for none. */
+  /** The wall time after which no new run starts. Infinity for no limit. */
   readonly timeMs: number;
   readonly stopOnFailure: boolean;
 }
 
 export interface CampaignState {
-  /** Of this session, with canaries. */
-  readonly made: readonly SwarmResult[];
+  /** This session's results so far, including canaries. */
+  readonly results: readonly SwarmResult[];
   readonly elapsedMs: number;
 }
 
-/** Hears of every result as it comes, in the order of the runs' ends. */
+/** Called with each result, in the order in which the runs finish. */
 type OnResult = (result: SwarmResult, state: CampaignState) => void;
 
 /**
- * Hands out the plan's runs to whoever is free, until all are done, the time is up, `stop` says so, or a run fails that should not.
- * Every run that was begun is brought to its end. Returns the results of this session.
+ * Assigns the plan's runs to idle runners. It stops when the plan is done, the time is up or `stop.requested`
+ * is set. With `stopOnFailure` it also stops when a run other than a canary fails. Runs in progress always
+ * finish. Returns this session's results.
  */
 export async function runCampaign(
   campaign: Campaign,
   runners: readonly Runner[],
   onResult: OnResult,
-  stop: { readonly asked: boolean } = { asked: false },
+  stop: { readonly requested: boolean } = { requested: false },
 ): Promise<readonly SwarmResult[]> {
   const { plan, settings, before, timeMs, stopOnFailure, scenarioFor } = campaign;
   const done = new Set(before.map(runKey));
-  const made: SwarmResult[] = [];
+  const results: SwarmResult[] = [];
   const startMs = performance.now();
   const runs = swarmRuns(plan);
   let failed = false;
   const next = (): SwarmRun | null => {
-    if (stop.asked || failed || performance.now() - startMs >= timeMs) return null;
+    if (stop.requested || failed || performance.now() - startMs >= timeMs) return null;
     for (;;) {
       const { value, done: over } = runs.next();
       if (over === true) return null;
@@ -57,27 +58,27 @@ export async function runCampaign(
   };
   const drain = async (runner: Runner): Promise<void> => {
     for (let run = next(); run !== null; run = next()) {
-      // One after another is the point: each runner has its own.
-      const answer = await runner.run(run); // oxlint-disable-line no-await-in-loop
+      // Each runner handles one run at a time. The parallelism comes from having several runners.
+      const outcome = await runner.run(run); // oxlint-disable-line no-await-in-loop
       const elapsedMs = Math.round(performance.now() - startMs);
-      const result = { ...resultFrom(answer, run, scenarioFor(run.scenario), settings), endedMs: elapsedMs };
-      made.push(result);
+      const result = { ...resultFrom(outcome, run, scenarioFor(run.scenario), settings), endedMs: elapsedMs };
+      results.push(result);
       if (stopOnFailure && !result.passed && !result.canary) failed = true;
-      onResult(result, { made, elapsedMs });
+      onResult(result, { results, elapsedMs });
     }
   };
   await Promise.all(runners.map(drain));
-  return made;
+  return results;
 }
 
 function resultFrom(
-  answer: RunAnswer,
+  outcome: RunOutcome,
   run: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
 ): SwarmResult {
-  if (answer.kind === 'result') return answer.result;
-  const { violation, wallMs } = answer;
+  if (outcome.kind === 'result') return outcome.result;
+  const { violation, wallMs } = outcome;
   const options = optionsFor(run, scenario, settings);
   return brokenResult(run, options, violation, { wallMs, endedMs: 0 });
 }

@@ -1,23 +1,24 @@
 /**
- * `detcd/checkers`: histories judged from code, in Node.js or a browser.
+ * `detcd/checkers`: checks histories from code, in Node.js or a browser.
  *
- *     judge(text)                        any recorded history that `detcd check` reads
- *     judgeHistory(calls(...), model)    what your own program saw, by a model of yours or one of those below
- *     await judgeStream(chunks)          the same of streams
- *     await streamedCalls(source)
+ *     checkRecording(text)                 a recorded history in any format that `detcd check` reads
+ *     checkAgainstModel(calls(...), model) your own calls, against your own model or a built-in one
+ *     await checkStream(chunks)            like checkRecording, for a stream
+ *     await streamedCalls(source)          like calls, for a stream
  *
- * It stands here because it waits for streams, which nothing in sim/ may. Unlike its neighbours it must not import from Node.
+ * This file is in sim/api/ because it awaits streams, which simulation code must not do. It must not import
+ * from Node, because browsers load it.
  */
 import { HistoryFormatError } from '../checkers/history/file_reading.ts';
 import type { Operation } from '../checkers/history/operation.ts';
-import { judgeRecorded, type JudgeOptions, type Judgement, parseRecorded } from './history_file.ts';
+import { checkParsedHistory, type HistoryCheckOptions, type HistoryCheckResult, parseRecorded } from './history_file.ts';
 
 export { HistoryFormatError };
 export type { Operation, Outcome, Step, Transaction } from '../checkers/history/operation.ts';
-export { JudgeError, type Judgement, type JudgeOptions, modelNames } from './history_file.ts';
+export { HistoryCheckError, type HistoryCheckResult, type HistoryCheckOptions, modelNames } from './history_file.ts';
 export {
   type CheckOptions,
-  judgeHistory,
+  checkAgainstModel,
   type LinearizabilityReport,
 } from '../checkers/linearizability/check.ts';
 export { anyOf, type Budget, impossible, type Model } from '../checkers/linearizability/model.ts';
@@ -37,17 +38,26 @@ export {
   setModel,
   stackModel,
 } from '../checkers/objects/models.ts';
-export { judgeTransactions, pictureSvg, type TransactionReport } from '../checkers/transactions/levels.ts';
+export { checkIsolation, pictureSvg, type TransactionReport } from '../checkers/transactions/levels.ts';
 export type { KeyOrder } from '../checkers/transactions/versions.ts';
 
-const usualStepsMax = 10_000_000;
+const defaultStepsMax = 10_000_000;
 
-/** Reads a recorded history and judges it by the model that suits it. Throws HistoryFormatError, which names the line, and JudgeError. */
-export function judge(text: string, options: Partial<JudgeOptions> = {}): Judgement {
-  return judgeRecorded(parseRecorded(text), { stepsMax: usualStepsMax, ...options });
+/**
+ * Parses a recorded history and checks it. By default the model is chosen from the history's format, and the
+ * search stops after 10,000,000 steps. Throws HistoryFormatError, with the line number, for invalid input.
+ * Throws HistoryCheckError if the history is empty or does not fit the model.
+ *
+ * @example const { verdict, violations } = checkRecording(readFileSync('history.edn', 'utf8'));
+ */
+export function checkRecording(text: string, options: Partial<HistoryCheckOptions> = {}): HistoryCheckResult {
+  return checkParsedHistory(parseRecorded(text), { stepsMax: defaultStepsMax, ...options });
 }
 
-/** What comes piece by piece: a generator, a stream of Node's, or a web stream, which not all browsers can iterate. */
+/**
+ * An iterable, a Node stream or a web stream. Web streams are read with a reader, as not all browsers iterate
+ * them.
+ */
 export type Stream<Item> = Iterable<Item> | AsyncIterable<Item> | { getReader(): Reader<Item> };
 
 interface Reader<Item> {
@@ -66,18 +76,19 @@ async function* itemsOf<Item>(stream: Stream<Item>): AsyncGenerator<Item> {
   }
 }
 
-/** About the longest text that engines hold. */
-const usualCharactersMax = 500_000_000;
+/** About the longest string that JavaScript engines support. */
+const defaultCharactersMax = 500_000_000;
 
 /**
- * `judge` of a text that comes in chunks, of text or of UTF-8, cut anywhere. It is held in memory and judged at its end. One that goes on beyond
- * `charactersMax` is closed and refused.
+ * Like `checkRecording`, for a stream of strings or UTF-8 bytes that may be split anywhere. The whole history
+ * is buffered and then checked. If it exceeds `charactersMax` (default 500,000,000), this closes the stream
+ * and rejects with HistoryFormatError.
  */
-export async function judgeStream(
+export async function checkStream(
   chunks: Stream<string | Uint8Array>,
-  options: Partial<JudgeOptions> & { readonly charactersMax?: number } = {},
-): Promise<Judgement> {
-  const { charactersMax = usualCharactersMax, ...rest } = options;
+  options: Partial<HistoryCheckOptions> & { readonly charactersMax?: number } = {},
+): Promise<HistoryCheckResult> {
+  const { charactersMax = defaultCharactersMax, ...rest } = options;
   const decoder = new TextDecoder();
   let text = '';
   for await (const chunk of itemsOf(chunks)) {
@@ -88,36 +99,42 @@ export async function judgeStream(
     for (let at = 0; at < charactersMax; at++) if (text[at] === '\n') line++;
     throw new HistoryFormatError(line, `an end within ${charactersMax} characters`, 'more');
   }
-  return judge(text + decoder.decode(), rest);
+  return checkRecording(text + decoder.decode(), rest);
 }
 
-/** What somebody asked and heard. Times are in any unit that your clock has. */
+/** One operation that a client performed. Times can be in any unit, but must come from one clock. */
 export interface Call<Input, Output> {
-  /** Who asked: one question at a time. */
+  /** The client's id. A client has at most one call in progress at a time. */
   readonly client: number | string;
   readonly input: Input;
   readonly start: number;
-  /** Absent: nobody heard an answer, so it may have happened at any later time, or never. */
+  /**
+   * Omit this if no response arrived. The call may then have taken effect at any time after `start`, or
+   * never.
+   */
   readonly end?: number;
   readonly output?: Output;
-  /** It certainly had no effect. */
+  /** True if the call certainly had no effect (default false). */
   readonly failed?: boolean;
 }
 
-type OutputOf<Made> = 'output' extends keyof Made ? Exclude<Made['output'], undefined> : never;
+type OutputOf<Recorded> = 'output' extends keyof Recorded ? Exclude<Recorded['output'], undefined> : never;
 
 type ItemOf<List> = List extends Iterable<infer Item extends Call<unknown, unknown>> ? Item : never;
 
-type OperationsOf<Made extends Call<unknown, unknown>> = readonly Operation<Made['input'], OutputOf<Made>>[];
+type OperationsOf<Recorded extends Call<unknown, unknown>> = readonly Operation<Recorded['input'], OutputOf<Recorded>>[];
 
-/** Calls, in any order, as the judges take them. What begins when another ends overlaps with it: that rules out less. */
+/**
+ * Converts calls, given in any order, to the operations that the checkers take. A call that starts exactly
+ * when another ends counts as concurrent with it, which avoids false positives.
+ */
 export function calls<const List extends Iterable<Call<unknown, unknown>>>(
   list: List,
 ): OperationsOf<ItemOf<List>> {
   const clients = new Map<number | string, number>();
   return Array.from(list, ({ client, input, output, start, end, failed = false }, at) => {
     if (!clients.has(client)) clients.set(client, clients.size + 1);
-    const answered = { status: 'ok', output: output as OutputOf<ItemOf<List>> } as const;
+    const succeeded = { status: 'ok', output: output as OutputOf<ItemOf<List>> } as const;
     return {
       id: at,
       process: clients.get(client) as number,
@@ -127,16 +144,16 @@ export function calls<const List extends Iterable<Call<unknown, unknown>>>(
       callSequence: 0,
       returnNs: end ?? null,
       returnSequence: end === undefined ? null : 0,
-      outcome: failed ? { status: 'fail' } : end === undefined ? { status: 'unknown' } : answered,
+      outcome: failed ? { status: 'fail' } : end === undefined ? { status: 'unknown' } : succeeded,
     };
   });
 }
 
-/** `calls` of a stream, once it has ended. */
-export async function streamedCalls<Made extends Call<unknown, unknown>>(
-  stream: Stream<Made>,
-): Promise<OperationsOf<Made>> {
+/** Reads a stream to its end, and converts it like `calls`. */
+export async function streamedCalls<Recorded extends Call<unknown, unknown>>(
+  stream: Stream<Recorded>,
+): Promise<OperationsOf<Recorded>> {
   const list: Call<unknown, unknown>[] = [];
   for await (const call of itemsOf(stream)) list.push(call);
-  return calls(list) as OperationsOf<Made>;
+  return calls(list) as OperationsOf<Recorded>;
 }

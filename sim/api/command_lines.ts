@@ -1,42 +1,45 @@
 /** The shell commands that reproduce a run. */
-import { shellWord } from '../../core/serve/host/printing.ts';
+import { shellQuote } from '../../core/serve/host/printing.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 
-/** What a line for the shell needs beside the trace's head, as a person named it. */
-export interface Named {
-  /** The directories that it ran on, if it ran on any. */
+/** The paths that a command needs but a trace does not record, as the user wrote them. */
+export interface CommandPaths {
+  /** The imported data directories, if any. */
   readonly imported?: readonly string[];
-  /** The scenario: a file has no other name. */
+  /** The path of the scenario's file. */
   readonly scenario?: string;
 }
 
-/** The command that does this run again. */
-export function reproducingLine(
+/** Returns the command that reproduces a run from its scenario and seed. */
+export function reproduceCommand(
   info: Pick<RunInfo, 'scenario' | 'seed' | 'options'>,
-  named: Named = {},
+  paths: CommandPaths = {},
 ): string {
   const { seed, options } = info;
-  const scenario = shellWord(named.scenario ?? info.scenario);
+  const scenario = shellQuote(paths.scenario ?? info.scenario);
   const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
   const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
   const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}`;
   if (options.imported === undefined)
     return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
-  return `npx detcd import ${(named.imported ?? []).map(shellWord).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
+  return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
 }
 
-/** The command that does a trace's run again, also one that was shrunk, forked or guided: a scenario and a seed do not name its faults. */
-export function replayingLine(
+/**
+ * Returns the command that replays a trace. Shrunk, forked and guided runs need it, because the scenario and
+ * seed do not determine their faults.
+ */
+export function replayCommand(
   trace: string,
   { options }: Pick<RunInfo, 'options'>,
-  named: Named = {},
+  paths: CommandPaths = {},
 ): string {
-  const line = `npx detcd replay ${shellWord(trace)}`;
-  // A trace says the name of a scenario's file, not where it is.
+  const line = `npx detcd replay ${shellQuote(trace)}`;
+  // A trace records the name of the scenario's file, but not its path.
   const scenario =
-    options.source === undefined ? '' : ` --scenario ${shellWord(named.scenario ?? options.source.file)}`;
+    options.source === undefined ? '' : ` --scenario ${shellQuote(paths.scenario ?? options.source.file)}`;
   if (options.imported === undefined) return line + scenario;
-  const directories = named.imported?.map(shellWord) ?? ['DIR...'];
+  const directories = paths.imported?.map(shellQuote) ?? ['DIR...'];
   return `${line}${scenario} --import ${directories.join(' ')}`;
 }
 

@@ -1,4 +1,7 @@
-/** Prepares a user's scenario for the runner: validates it, fills in defaults, and guards against silent misuse. */
+/**
+ * Prepares a user's scenario for the runner: validates it, fills in defaults, and guards against silent
+ * misuse.
+ */
 import { basename } from 'node:path';
 import { inspect } from 'node:util';
 import { findScenario } from '../../scenarios/catalogue.ts';
@@ -6,7 +9,7 @@ import { describeValue, findProblem, UsageError } from '../base/input.ts';
 import { layoutOf } from '../run/layout.ts';
 import { discardPromise } from '../run/process.ts';
 import type { CompleteScenario, HistoryModel, Scenario } from '../run/scenario.ts';
-import { type CallRules, type Script, strictly } from '../world/script.ts';
+import { type CallRules, type Script, runUserScript } from '../world/script.ts';
 import { scenarioSchema, withDefaults } from './pure/scenario.ts';
 import { findField, withUserLine } from './user_code.ts';
 
@@ -47,7 +50,7 @@ function guardScript<Subject>(
 ): (subject: Subject) => Script {
   return function* (subject) {
     try {
-      yield* strictly(subject as Subject & object, start, rules);
+      yield* runUserScript(subject as Subject & object, start, rules);
     } catch (error) {
       throw withUserLine(file, error);
     }
@@ -78,7 +81,8 @@ function guardModel(file: string, given: HistoryModel): HistoryModel {
     ...model,
     step(...args) {
       const state: unknown = model.step(...args);
-      // These two values are states only if the model starts with their like, or if an operation stored them.
+      // undefined and false are valid states only if the initial state has that type, or an operation stored
+      // false.
       const isMissing = state === undefined && model.initial !== undefined;
       const isVerdict =
         state === false &&

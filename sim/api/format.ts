@@ -1,12 +1,9 @@
-/**
- * How numbers, times and colours are written in a terminal, and text in HTML; and the one line on stderr that is rewritten while something
- * goes on.
- */
+/** Formatting of numbers, times and colours for terminals, HTML escaping, and progress lines on stderr. */
 import { printable } from '../../core/base/bytes.ts';
 import { colourCode, rewriteLine } from '../../core/serve/host/printing.ts';
 import type { Violation } from '../trace/violation.ts';
 
-/** With a comma before every three digits: `12,345`. */
+/** Formats a number with thousands separators: `12,345`. */
 export function grouped(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
 }
@@ -23,15 +20,18 @@ export function plural(count: number, one: string, many = `${one}s`): string {
 const codes = { bold: '1', dim: '2', red: '31', green: '32', yellow: '33' } as const;
 export type Style = (text: string, style: keyof typeof codes) => string;
 
-/** Colours only on a terminal, and only where the person has not asked for none (https://no-color.org). */
+/**
+ * Returns a style function that adds colours only on a terminal, and only without NO_COLOR
+ * (https://no-color.org).
+ */
 export function styleFor(stream: { readonly isTTY?: boolean }): Style {
   const on = stream.isTTY === true && process.env['NO_COLOR'] === undefined;
   return (text, style) => (on ? colourCode(codes[style]) + text + colourCode('0') : text);
 }
 
 /**
- * Breaks text at spaces so that no line is longer than `width`; further lines are indented. Moments are told in seconds. A line's end in a key
- * or a value is shown: what stands behind it shall not look like a line of ours.
+ * Wraps text at spaces to `width` columns, and indents every line. Control characters are escaped, so that a
+ * newline in a key or value cannot forge a line of detcd's output.
  */
 export function wrapped(text: string, indent: string, width = 100): string {
   const lines: string[] = [];
@@ -49,7 +49,7 @@ export function wrapped(text: string, indent: string, width = 100): string {
 }
 
 /** `45 s`, `3 min 20 s`, `2 h 5 min`. */
-export function leftText(ms: number): string {
+export function formatElapsed(ms: number): string {
   const whole = Math.round(ms / 1000);
   if (whole < 60) return `${whole} s`;
   const minutes = Math.floor(whole / 60);
@@ -62,18 +62,18 @@ export function locatedMessage({ message, location }: Pick<Violation, 'message' 
   return location === undefined ? message : `${message} (${location.file}:${location.line})`;
 }
 
-/** The same after the property's id. */
-export function violationText(violation: Pick<Violation, 'id' | 'message' | 'location'>): string {
+/** Like `locatedMessage`, prefixed with the property's id. */
+export function formatViolation(violation: Pick<Violation, 'id' | 'message' | 'location'>): string {
   return `${violation.id}: ${locatedMessage(violation)}`;
 }
 
-export function escapedHtml(text: string): string {
+export function escapeHtml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
 }
 
 const redrawMs = 80;
 
-/** One line on stderr that is rewritten while a run goes on; nothing when stderr is no terminal. */
+/** A progress bar for one run, on stderr. It prints nothing if stderr is not a terminal. */
 export class Progress {
   private readonly on: boolean;
   private readonly label: string;
@@ -100,7 +100,9 @@ export class Progress {
   }
 }
 
-/** How long a search may go on, in real time, with a line on stderr that says how far it is; no line when stderr is no terminal. */
+/**
+ * A search's wall-time limit, with a progress line on stderr. It prints nothing if stderr is not a terminal.
+ */
 export class Budget {
   private readonly startMs = performance.now();
   private readonly limitMs: number;
@@ -118,7 +120,7 @@ export class Budget {
     return performance.now() - this.startMs;
   }
 
-  get goesOn(): boolean {
+  get hasTimeLeft(): boolean {
     return this.elapsedMs < this.limitMs;
   }
 

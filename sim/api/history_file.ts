@@ -1,28 +1,28 @@
 /**
- * Judges recorded histories of any known form: what `detcd check` does, without files. The form is told by the first line, and the form
- * says which models can judge it.
+ * Checks recorded histories in any known format. This is `detcd check` without the file I/O. The first line
+ * identifies the format, and the format determines which models apply.
  */
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory } from '../services/etcd/checkers/history/etcd_history.ts';
 import { mapsIn } from '../checkers/history/edn.ts';
 import { excerpt, HistoryFormatError, parseLine } from '../checkers/history/file_reading.ts';
 import {
-  beginningsOf,
+  initialValuesOf,
   callsOf,
-  callWords,
+  formatCall,
   isJepsenLog,
   isolation,
   type JepsenHistory,
   jepsenModels,
   modelsOf,
-  preparing,
+  setupWrites,
   readJepsenLog,
   readJepsenMaps,
   registersOf,
-  registerWords,
+  formatRegisterCall,
   textsOf,
   transactionsOf,
-  withBeginnings,
+  withInitialValues,
   withFinalReads,
   type OnProgress,
 } from '../checkers/history/jepsen.ts';
@@ -38,7 +38,7 @@ import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget } from '../checkers/linearizability/model.ts';
 import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
-import { type JudgeObject, objects } from '../checkers/objects/models.ts';
+import { type ObjectChecker, objects } from '../checkers/objects/models.ts';
 import { barrierRecipes } from '../services/etcd/checkers/recipes/barriers.ts';
 import { discoveryRecipes } from '../services/etcd/checkers/recipes/discovery.ts';
 import { ownerRecipes } from '../services/etcd/checkers/recipes/exclusion.ts';
@@ -60,8 +60,8 @@ import { countText, counted, summaryOf, withRemark } from '../checkers/history/m
 import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
 
 /**
- * In the order in which the command line names them. The records stand in the chapters, each beside its checker: a new recipe is one more in a
- * chapter's list.
+ * All recipe formats, in the order in which the CLI lists them. Each is defined next to its checker. To add a
+ * recipe, add it to one of these lists.
  */
 const recipeForms: readonly RecipeForm[] = [
   ...queueRecipes,
@@ -78,8 +78,13 @@ const recipeForms: readonly RecipeForm[] = [
 export const recipeNames: readonly string[] = recipeForms.map(({ recipe }) => recipe);
 
 /**
- * `store`: all of etcd by revisions. `registers`: single keys by their values. `sessions`: only that no client goes back behind
- * what it saw or wrote. `texts`: keys that can be appended to. The others: recipes, and the isolation levels of transactions.
+ * The valid values of `model`:
+ *
+ * - `store`: etcd's whole key space, checked by revisions.
+ * - `registers`: single keys, checked by values.
+ * - `sessions`: a client never observes a state older than one that it has read or written.
+ * - `texts`: keys whose values can be appended to.
+ * - The others are Jepsen's workloads, etcd recipes and transaction isolation levels.
  */
 export const modelNames: readonly string[] = [
   'store',
@@ -89,23 +94,23 @@ export const modelNames: readonly string[] = [
   ...levelNames.map(modelOf),
 ];
 
-/** `snapshot isolation` as a word of the command line. */
+/** Converts a level such as `snapshot isolation` to its model name, `snapshot-isolation`. */
 function modelOf(level: string): string {
   return level.replaceAll(' ', '-');
 }
 
-export type Recorded =
+export type ParsedHistory =
   | {
       readonly form: 'detcd JSON lines' | "etcd's robustness report";
       readonly history: EtcdHistory;
-      readonly packed?: Packed;
+      readonly columnar?: ColumnarHistory;
     }
   | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory }
   | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory };
 
-/** Reads a history, telling its form by its first line. Throws HistoryFormatError. */
-export function parseRecorded(recorded: string, onProgress?: OnProgress): Recorded {
-  // Some programs put a mark of the byte order first.
+/** Parses a history, detecting its format from the first line. Throws HistoryFormatError. */
+export function parseRecorded(recorded: string, onProgress?: OnProgress): ParsedHistory {
+  // Strip a byte order mark.
   const text = recorded.replace(/^\uFEFF/, '');
   const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
   if (isRecipeLines(first)) return { form: 'JSON lines of a recipe', recipe: parseRecipeLines(text) };
@@ -113,21 +118,24 @@ export function parseRecorded(recorded: string, onProgress?: OnProgress): Record
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
   const maps = mapsIn(text);
   if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };
-  // Others write JSON, too; an event of Jepsen's says what became of it.
+  // Distinguish Jepsen's JSON from other JSON by the `type` field of its events.
   if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(text.slice(0, 10_000)))
     return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true, onProgress) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
-  throw new HistoryFormatError(1, forms, otherFile(first));
+  throw new HistoryFormatError(1, forms, describeOtherFile(first));
 }
 
-/** A history in columns, and what the columns do not hold. */
-interface Packed {
+/** A history in columnar form, and the operations that the columns cannot represent. */
+interface ColumnarHistory {
   readonly columns: PackedHistory;
   readonly rest: EtcdHistory;
 }
 
-/** The store's check reads columns, which take a tenth of the memory: objects are made only for whoever asks, as the checks of leases do. */
-export function recordedLines(text: string | Pieces): Recorded {
+/**
+ * Parses detcd's JSON lines into columns, which the store checker reads and which use a tenth of the memory.
+ * Operation objects are created only on demand, for example for the lease checks.
+ */
+export function recordedLines(text: string | Pieces): ParsedHistory {
   const form = 'detcd JSON lines';
   const columns = new PackedHistory();
   const others = readJsonLines(text, (operation) => columns.add(operation));
@@ -141,122 +149,122 @@ export function recordedLines(text: string | Pieces): Recorded {
   let history: EtcdHistory | undefined;
   return {
     form,
-    packed: { columns, rest: { ...others, operations } },
+    columnar: { columns, rest: { ...others, operations } },
     get history() {
       return (history ??= parseJsonLines(text));
     },
   };
 }
 
-/** What a file is that holds no history, by its first line. */
-function otherFile(first: string): string {
+/** Describes a file that is not a history, based on its first line. */
+function describeOtherFile(first: string): string {
   if (first === '') return 'an empty file';
   if (first.startsWith('detcdtrc')) return "a run's trace (`detcd run --history FILE` writes histories)";
   if (/^\{"(?:ClientI[dD]|Input|Request|Responses)":/.test(first))
-    return "a part of a report of etcd's robustness suite (check its folder, which has what all clients saw)";
+    return "one file of an etcd robustness report (check the report's directory, which has all clients' operations)";
   return excerpt(first);
 }
 
-export interface Judgement {
-  readonly form: Recorded['form'];
+/** The result of checking a recorded history. The verdict is `unknown` if the search ran out of budget. */ export interface HistoryCheckResult {
+  readonly form: ParsedHistory['form'];
   readonly model: string;
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
   readonly operations: number;
   readonly checks: readonly HistoryCheck[];
-  readonly violations: readonly JudgedViolation[];
-  /** Of each key, the operations in an order that explains every answer; empty where none was found. */
+  readonly violations: readonly HistoryViolation[];
+  /** For each key, a linearization of its operations. Empty if none was found. */
   readonly order?: LinearizabilityReport['linearizations'];
 }
 
-/** What every check can say of a violation; `data` is its explanation for programs. */
-interface JudgedViolation extends StructuredMessage {
+/** The fields that all checkers report for a violation. `data` is the machine-readable explanation. */
+interface HistoryViolation extends StructuredMessage {
   readonly id: string;
   readonly details: readonly StructuredMessage[];
   readonly data: unknown;
-  /** The first is the one that has no place. */
+  /** The ids of the operations involved. The first is the one that cannot be linearized. */
   readonly operations?: readonly number[];
-  /** Of transactions that wait for each other. */
+  /** A drawing of the dependency cycle between transactions. */
   readonly picture?: Picture;
 }
 
-export interface JudgeOptions extends Budget {
-  /** The model that suits the history unless told. */
+/** Options of `checkRecording` and `checkStream`. */ export interface HistoryCheckOptions extends Budget {
+  /** One of `modelNames` (default: chosen from the history's format and contents). */
   readonly model?: string;
-  /** Of transactions on registers: the order that each key is assumed to keep by itself, whatever the level. */
+  /** For transactions on registers: the per-key order to assume, whatever the isolation level. */
   readonly keys?: KeyOrder;
 }
 
-/** A history can't be judged: it does not fit the model, or there is nothing in it. */
-export class JudgeError extends Error {
-  override readonly name = 'JudgeError';
+/** Thrown when a history cannot be checked, because it is empty or does not fit the model. */
+export class HistoryCheckError extends Error {
+  override readonly name = 'HistoryCheckError';
 }
 
-/** Throws JudgeError. */
-export function judgeRecorded(recorded: Recorded, options: JudgeOptions): Judgement {
-  // Any model explains it; but somebody's recorder, or filter, has gone wrong.
-  if (isEmpty(recorded)) throw new JudgeError(`expected operations to judge, found none (${recorded.form})`);
-  const judgement = judgeByForm(recorded, options);
-  const violations = judgement.violations.map((each) => ({
+/** Checks a parsed history. Throws HistoryCheckError. */
+export function checkParsedHistory(recorded: ParsedHistory, options: HistoryCheckOptions): HistoryCheckResult {
+  // An empty history satisfies every model, but it means that the recorder or a filter is broken.
+  if (isEmpty(recorded)) throw new HistoryCheckError(`expected operations to check, found none (${recorded.form})`);
+  const result = checkByFormat(recorded, options);
+  const violations = result.violations.map((each) => ({
     ...each,
-    ...readable(each),
-    details: each.details.map(readable),
+    ...truncateMessage(each),
+    details: each.details.map(truncateMessage),
   }));
-  return { ...judgement, violations };
+  return { ...result, violations };
 }
 
-function isEmpty(recorded: Recorded): boolean {
+function isEmpty(recorded: ParsedHistory): boolean {
   if ('recipe' in recorded) return recorded.recipe.operations === 0;
   if ('jepsen' in recorded) return recorded.jepsen.operations.length === 0;
-  if (recorded.packed !== undefined) return false;
+  if (recorded.columnar !== undefined) return false;
   const { operations, watches } = recorded.history;
   return operations.length + watches.length === 0;
 }
 
-/** Characters of a sentence that anybody would read: values may be as long as a file. */
-const sentenceMax = 2000;
+/** Longer messages are truncated. A value in a message can be as long as the file. */
+const messageLengthMax = 2000;
 
 /** Truncates the rendered text. The id and the fields stay complete. */
-function readable(full: StructuredMessage): StructuredMessage {
+function truncateMessage(full: StructuredMessage): StructuredMessage {
   const { message } = full;
-  if (message.length <= sentenceMax) return full;
+  if (message.length <= messageLengthMax) return full;
   return {
     ...full,
-    message: `${message.slice(0, sentenceMax)}... (${countText(message.length)} characters)`,
+    message: `${message.slice(0, messageLengthMax)}... (${countText(message.length)} characters)`,
   };
 }
 
-function judgeByForm(recorded: Recorded, options: JudgeOptions): Judgement {
+function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): HistoryCheckResult {
   const { model, keys, ...budget } = options;
-  if ('jepsen' in recorded) return judgeJepsen(recorded, options);
-  refuseKeys(keys);
+  if ('jepsen' in recorded) return checkJepsen(recorded, options);
+  rejectKeysOption(keys);
   if ('recipe' in recorded) {
     const { form, recipe } = recorded;
-    suits(recorded, model, [recipe.form.recipe]);
-    return judgeRecipe(form, recipe, budget);
+    requireModel(recorded, model, [recipe.form.recipe]);
+    return checkRecipe(form, recipe, budget);
   }
-  suits(recorded, model, ['store', 'registers', 'sessions']);
-  const { packed } = recorded;
-  if (packed !== undefined && (model ?? 'store') === 'store')
-    return judgeEtcd(recorded.form, packed.rest, budget, packed.columns);
+  requireModel(recorded, model, ['store', 'registers', 'sessions']);
+  const { columnar } = recorded;
+  if (columnar !== undefined && (model ?? 'store') === 'store')
+    return checkEtcdHistory(recorded.form, columnar.rest, budget, columnar.columns);
   const { history } = recorded;
-  if (model === 'sessions') return judgeSessions(recorded.form, history);
+  if (model === 'sessions') return checkSessionHistory(recorded.form, history);
   if (model === 'registers') {
     const registers = history.operations.map(toKvOperation);
     if (!registers.every((each) => each !== null)) {
-      throw new JudgeError(
-        '--model registers: the history has operations on more than one key, answers about another one, or leases',
+      throw new HistoryCheckError(
+        '--model registers: the history has multi-key operations, responses about other keys, or leases',
       );
     }
     return byKeys(recorded.form, 'registers', registers.length, checkLinearizability(registers, budget));
   }
-  return judgeEtcd(recorded.form, history, budget);
+  return checkEtcdHistory(recorded.form, history, budget);
 }
 
-function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: JudgeOptions): Judgement {
+function checkJepsen(recorded: ParsedHistory & { jepsen: JepsenHistory }, options: HistoryCheckOptions): HistoryCheckResult {
   const { form, jepsen } = recorded;
   const levels = levelNames.map(modelOf);
   const names = modelsOf(jepsen);
-  suits(
+  requireModel(
     recorded,
     options.model,
     names.flatMap((name) => (name === isolation ? levels : [name])),
@@ -267,35 +275,38 @@ function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: Ju
   const count = jepsen.operations.length;
   const budget = { ...options, time: lineOfLog, isTimeless: !jepsen.hasTime };
   if (levels.includes(model))
-    return judgeByLevel(
+    return checkIsolationLevel(
       form,
       transactionsOf(jepsen),
       levelNames[levels.indexOf(model)] as string,
       options.keys,
     );
-  refuseKeys(options.keys);
+  rejectKeysOption(options.keys);
   if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
-  if (model === 'registers') return byKeys(form, model, count, judgeRegisters(jepsen, budget));
-  const judge = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
-    (objects[model] as JudgeObject)(calls, { ...budget, describe: callWords });
+  if (model === 'registers') return byKeys(form, model, count, checkJepsenRegisters(jepsen, budget));
+  const checkCalls = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
+    (objects[model] as ObjectChecker)(calls, { ...budget, describe: formatCall });
   if (model !== 'multi-register') {
-    const judged = model === 'eventual-counter' ? withFinalReads(jepsen) : jepsen;
-    return byKeys(form, model, count, judge(callsOf(judged, model)));
+    const reported = model === 'eventual-counter' ? withFinalReads(jepsen) : jepsen;
+    return byKeys(form, model, count, checkCalls(callsOf(reported, model)));
   }
-  const [first, other] = withBeginnings(callsOf(jepsen, model)) as [ObjectOperation[], ObjectOperation[]];
-  const report = judge(first);
-  const better = report.verdict === 'violation' && other !== first ? judge(other) : report;
+  const [first, other] = withInitialValues(callsOf(jepsen, model)) as [ObjectOperation[], ObjectOperation[]];
+  const report = checkCalls(first);
+  const better = report.verdict === 'violation' && other !== first ? checkCalls(other) : report;
   return byKeys(form, model, count, better.verdict === 'violation' ? report : better);
 }
 
-/** A register that can't have begun in the likeliest way may have in another. */
-function judgeRegisters(jepsen: JepsenHistory, options: CheckOptions): LinearizabilityReport {
+/**
+ * Checks registers whose initial values are unknown. If the likeliest initial value fails, it tries the
+ * others.
+ */
+function checkJepsenRegisters(jepsen: JepsenHistory, options: CheckOptions): LinearizabilityReport {
   const registers = registersOf(jepsen);
-  const beginnings = beginningsOf(registers);
+  const beginnings = initialValuesOf(registers);
   const first = new Map<string, LinearizabilityReport>();
   for (;;) {
-    const all = [...preparing(beginnings), ...registers];
-    const report = checkLinearizability(all, { ...options, describe: registerWords, hasVersions: true });
+    const all = [...setupWrites(beginnings), ...registers];
+    const report = checkLinearizability(all, { ...options, describe: formatRegisterCall, hasVersions: true });
     const culprit = report.violations[0]?.operations[0];
     if (culprit === undefined) return report;
     const key = all.find(({ id }) => id === culprit)?.input.key ?? '';
@@ -306,12 +317,12 @@ function judgeRegisters(jepsen: JepsenHistory, options: CheckOptions): Lineariza
   }
 }
 
-function judgeRecipe(
-  form: Recorded['form'],
-  { form: { recipe, id, guarantee }, operations, judge }: RecipeHistory,
+function checkRecipe(
+  form: ParsedHistory['form'],
+  { form: { recipe, id, guarantee }, operations, check: checkRecipeHistory }: RecipeHistory,
   budget: Budget,
-): Judgement {
-  const { verdict, violations, more, checks } = judge(budget);
+): HistoryCheckResult {
+  const { verdict, violations, more, checks } = checkRecipeHistory(budget);
   const status = verdict === 'violation' ? 'violated' : verdict === 'unknown' ? 'unknown' : 'passed';
   const check = {
     id,
@@ -319,82 +330,85 @@ function judgeRecipe(
     status,
     detail: withRemark(counted(operations, 'operation'), more),
   } as const;
-  const judged = violations.map((each) => ({ id, ...each }));
-  return { form, model: recipe, verdict, operations, checks: checks ?? [check], violations: judged };
+  const reported = violations.map((each) => ({ id, ...each }));
+  return { form, model: recipe, verdict, operations, checks: checks ?? [check], violations: reported };
 }
 
-function judgeByLevel(
-  form: Recorded['form'],
+function checkIsolationLevel(
+  form: ParsedHistory['form'],
   transactions: readonly Transaction[],
   level: string,
   keys: KeyOrder | undefined,
-): Judgement {
+): HistoryCheckResult {
   if (
     keys !== undefined &&
     transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'append'))
   )
-    refuseKeys(keys);
+    rejectKeysOption(keys);
   const { check, violations } = checkLevel(transactions, level, lineOfLog, keys);
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
-  const judged = violations.map((each) => ({ id: check.id, ...each }));
+  const reported = violations.map((each) => ({ id: check.id, ...each }));
   return {
     form,
     model: modelOf(level),
     verdict,
     operations: transactions.length,
     checks: [check],
-    violations: judged,
+    violations: reported,
   };
 }
 
-function judgeSessions(form: Recorded['form'], { operations }: EtcdHistory): Judgement {
+function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHistory): HistoryCheckResult {
   const { checks, violations } = checkSessions(operations);
-  const judged = violations.map((each) => ({
+  const reported = violations.map((each) => ({
     id: sessionGuarantees[each.guarantee].id,
     ...summaryOf(each),
     details: [],
     data: each,
   }));
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
-  return { form, model: 'sessions', verdict, operations: operations.length, checks, violations: judged };
+  return { form, model: 'sessions', verdict, operations: operations.length, checks, violations: reported };
 }
 
-function suits({ form }: Recorded, model: string | undefined, possible: readonly string[]): void {
+function requireModel({ form }: ParsedHistory, model: string | undefined, possible: readonly string[]): void {
   if (model === undefined || possible.includes(model)) return;
-  throw new JudgeError(`--model ${model}: ${form} can only be judged as ${possible.join(' or ')}`);
+  throw new HistoryCheckError(`--model ${model}: ${form} can only be checked as ${possible.join(' or ')}`);
 }
 
-function refuseKeys(keys: KeyOrder | undefined): void {
+function rejectKeysOption(keys: KeyOrder | undefined): void {
   if (keys !== undefined)
-    throw new JudgeError(`--keys ${keys}: only for transactions on registers, judged by an isolation level`);
+    throw new HistoryCheckError(`--keys ${keys}: applies only to transactions on registers that are checked against an isolation level`);
 }
 
 function byKeys(
-  form: Recorded['form'],
+  form: ParsedHistory['form'],
   model: string,
   operations: number,
   report: LinearizabilityReport,
-): Judgement {
+): HistoryCheckResult {
   const { verdict, checks, violations, explanations, linearizations } = report;
-  const judged = violations.map((violation: Violation, at): JudgedViolation => ({
+  const reported = violations.map((violation: Violation, at): HistoryViolation => ({
     id: violation.id,
     ...summaryOf(violation),
     details: violation.details,
     data: explanations[at] ?? { operations: violation.operations },
     operations: violation.operations,
   }));
-  return { form, model, verdict, operations, checks, violations: judged, order: linearizations };
+  return { form, model, verdict, operations, checks, violations: reported, order: linearizations };
 }
 
-/** By revisions, with watches and leases; where answers carry none by values: single keys, or else the whole store. */
-function judgeEtcd(
-  form: Recorded['form'],
+/**
+ * Checks by revisions, including watches and leases. If the responses have no revisions, it checks by values:
+ * per key if possible, else as a whole store.
+ */
+function checkEtcdHistory(
+  form: ParsedHistory['form'],
   history: EtcdHistory,
   budget: Budget,
-  packed?: PackedHistory,
-): Judgement {
+  columnar?: PackedHistory,
+): HistoryCheckResult {
   const { operations, watches } = history;
-  const { store, checks, violations } = checkEtcd(history, budget, packed);
+  const { store, checks, violations } = checkEtcd(history, budget, columnar);
   if (store === 'inapplicable' && watches.length === 0) {
     const registers = operations.map(toKvOperation);
     if (registers.every((each) => each !== null)) {
@@ -405,7 +419,7 @@ function judgeEtcd(
   }
   const decided = checks.every(({ status }) => status === 'passed');
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
-  const judged = violations.map((each) => ({
+  const reported = violations.map((each) => ({
     id: each.id,
     ...summaryOf(each),
     details: each.details,
@@ -415,9 +429,9 @@ function judgeEtcd(
     form,
     model: 'store',
     verdict,
-    operations: packed?.count ?? operations.length,
+    operations: columnar?.count ?? operations.length,
     checks,
-    violations: judged,
+    violations: reported,
   };
 }
 
@@ -429,7 +443,10 @@ function isRecipeLines(first: string): boolean {
   return /^\s*\{\s*"type"\s*:\s*"recipe"/.test(first);
 }
 
-/** The first line names the recipe, whose record says how to read the others. Throws HistoryFormatError with line and field. */
+/**
+ * Parses a recipe history, whose first line names the recipe. Throws HistoryFormatError with the line and
+ * field.
+ */
 function parseRecipeLines(text: string): RecipeHistory {
   const lines = text
     .split('\n')

@@ -1,8 +1,8 @@
 /**
- * `detcd` from code: what the commands `run`, `replay` and `shrink` do, and `simTest` for node:test and Jest.
+ * The `detcd` entry point: `run`, `replay` and `shrink` as functions, and `simTest` for node:test and Jest.
  *
- * All of it is synchronous, and nothing is printed or written unless `save` is called. A run that finds a violation is an ordinary result;
- * what is thrown is a mistake in what was asked for.
+ * The three functions are synchronous. They print nothing, and write files only when you call `save`. A run
+ * with a violation is a normal result. Invalid input throws UsageError.
  */
 import * as z from 'zod';
 import { findScenario } from '../../scenarios/catalogue.ts';
@@ -11,7 +11,7 @@ import type { ScheduledFault } from '../faults/schedule.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
 import { shrink as shrinkRequest } from '../search/shrink.ts';
-import { leftInWords } from '../search/shrunk_words.ts';
+import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -25,7 +25,7 @@ import {
   recordedRequest,
   recordedScenario,
   type RunOverrides,
-  scenarioChosen,
+  resolveScenario,
 } from './run_request.ts';
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';
@@ -70,32 +70,37 @@ const shrinkOptionsSchema = z
   .strictObject({ timeMs: z.number().min(0).or(z.literal(Infinity)), scenario: z.unknown() })
   .partial();
 
-/** A run that is over and judged. */
+/** A finished and checked run. */
 export interface Run {
   /** Whether every guarantee held. */
   readonly passed: boolean;
   readonly violations: readonly Violation[];
   readonly checks: readonly CheckResult[];
-  /** Its faults, in order. */
+  /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
   readonly summary: RunSummary;
-  /** Over all its events, 16 hex digits: two runs with one digest are the same run. */
+  /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
-  /** Writes `trace.detcd` and `timeline.html` into the folder, which is created. */
+  /**
+   * Writes `trace.detcd` and `timeline.html` into `folder`, creating it if needed. Throws UsageError if that
+   * fails.
+   */
   save(folder: string): WrittenFiles;
 }
 
 /** The result of `replay`. */
 export interface Replayed extends Run {
-  /** Where it first differs from the recorded run, in lines; empty if it is the same. */
+  /** Lines that describe the first difference from the recorded run. Empty if the runs are identical. */
   readonly differences: readonly string[];
 }
 
-/** The result of `shrink`. The violation that it kept comes first, even if the smaller run has an earlier one. */
+/**
+ * The result of `shrink`. The violation that it kept comes first, even if the smaller run has an earlier one.
+ */
 export interface ShrunkRun extends Run {
-  /** The faults and requests that are left, a line each. */
+  /** The remaining faults and requests, one per line. */
   readonly steps: readonly string[];
-  /** False: the time was up, and more of it may make the run smaller. */
+  /** False if the time ran out. A larger `timeMs` may then give a smaller run. */
   readonly exhausted: boolean;
 }
 
@@ -110,41 +115,50 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
   options: RunOptions = {},
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
-  const request = { ...chosen(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
+  const request = { ...resolveRunnable(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
   return resultOf(runScenario(request), request, {});
 }
 
 /**
- * Does a run again from its list of faults, and compares the two. `recorded` is a run, or the path of a trace; a trace that is not of
- * the catalogue needs its `scenario`.
+ * Replays a run from its fault schedule, and compares the result with the original. `recorded` is a result of
+ * `run` or `shrink`, or the path of a trace. Pass `scenario` for a trace whose scenario is not built in.
+ * Throws UsageError if the trace is unreadable or its scenario is missing.
+ *
+ * @example const { differences } = replay('runs/lock-7/trace.detcd', './lock.ts');
  */
 export function replay(recorded: Run | string, scenario?: Runnable): Replayed {
-  const { file, request } = madeOf(recorded, scenario, callerOf(replay).file);
-  const again = runScenario(request);
-  const differences = again.info.digest === file.info.digest ? [] : differenceLines(file, again);
-  return resultOf(again, request, { differences });
+  const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
+  const replayed = runScenario(request);
+  const differences = replayed.info.digest === file.info.digest ? [] : differenceLines(file, replayed);
+  return resultOf(replayed, request, { differences });
 }
 
 /**
- * Leaves out faults, requests, clients and time for as long as the same violation stays, but no longer than `timeMs` of real time (default
- * 60 s). `failed` and `scenario` are as for `replay`. Throws if the run has no violation.
+ * Removes faults, requests, clients and time from a failing run while its first violation still reproduces.
+ * It stops after `timeMs` of wall time (default 60,000). `failed` and `scenario` are as for `replay`. Throws
+ * ShrinkError if the run has no violation, and UsageError for invalid input.
+ *
+ * @example const { steps } = shrink(run(lock, { seed: 7 }));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
   const { timeMs = 60_000, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
-  const { request } = madeOf(failed, scenario, callerOf(shrink).file);
+  const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const untilMs = performance.now() + timeMs;
   const { file, after, exhausted, violation } = shrinkRequest(request, {
-    goOn: () => performance.now() < untilMs,
+    shouldContinue: () => performance.now() < untilMs,
   });
   const violations = [...new Set([violation, ...file.info.verdict.violations])];
-  return resultOf(file, request, { violations, steps: leftInWords(file, after), exhausted });
+  return resultOf(file, request, { violations, steps: describeShrunkRun(file, after), exhausted });
 }
 
 const { test: jestTest } = globalThis as {
   test?: (name: string, body: () => unknown, timeoutMs: number) => void;
 };
 
-/** Declares a test that runs seeds: of Jest under Jest, else of node:test. That of vitest is in `detcd/vitest`. */
+/**
+ * Declares a simulation test in Jest, or in node:test if Jest is not running. See `SimTest` for its
+ * behaviour. Under vitest it throws UsageError: import `simTest` from `detcd/vitest` instead.
+ */
 export const simTest: SimTest = simTestOf(jestTest === undefined ? 'node' : 'jest', (name, timeout, body) => {
   if (process.env['VITEST'] !== undefined)
     throw new UsageError("under vitest, import simTest from 'detcd/vitest'");
@@ -152,49 +166,49 @@ export const simTest: SimTest = simTestOf(jestTest === undefined ? 'node' : 'jes
   else void process.getBuiltinModule('node:test').test(name, { timeout }, () => body());
 });
 
-type Chosen = Pick<RunRequest, 'scenario' | 'source'>;
+type ResolvedScenario = Pick<RunRequest, 'scenario' | 'source'>;
 
-function chosen(scenario: unknown, caller: string): Chosen {
+function resolveRunnable(scenario: unknown, caller: string): ResolvedScenario {
   return typeof scenario === 'string'
-    ? scenarioChosen(scenario)
+    ? resolveScenario(scenario)
     : { scenario: completeScenario(scenario, caller) };
 }
 
-interface Made {
+interface Recording {
   readonly file: RunFile;
-  /** Does it again from its list of faults. */
+  /** The request that replays the run from its fault schedule. */
   readonly request: RunRequest;
 }
 
-const made = new WeakMap<Run, Made>();
+const recordings = new WeakMap<Run, Recording>();
 
-function resultOf<More extends object>(file: RunFile, { scenario, source }: Chosen, more: More): Run & More {
+function resultOf<More extends object>(file: RunFile, { scenario, source }: ResolvedScenario, more: More): Run & More {
   const { verdict, faultSchedule, summary, digest } = file.info;
   const { passed, violations, checks } = verdict;
   const save = (folder: string): WrittenFiles => writeRunFiles(folder, file);
   const result = { passed, violations, checks, faultSchedule, summary, digest, save, ...more };
-  made.set(result, {
+  recordings.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },
   });
   return result;
 }
 
-function madeOf(recorded: Run | string, scenario: Runnable | undefined, caller: string): Made {
+function recordingOf(recorded: Run | string, scenario: Runnable | undefined, caller: string): Recording {
   if (typeof recorded !== 'string') {
-    const known = made.get(recorded);
+    const known = recordings.get(recorded);
     if (known === undefined)
-      throw new UsageError('expected what run() has returned, or the path of a trace.');
+      throw new UsageError('expected a result of run(), or the path of a trace.');
     return known;
   }
   const file = readRunFile(recorded);
   if (file.info.options.imported !== undefined)
-    throw new UsageError(`${recorded} was recorded on members' directories: use the command, with --import.`);
+    throw new UsageError(`${recorded} was recorded on imported data directories: use the CLI with --import.`);
   if (scenario === undefined && findScenario(file.info.scenario) === undefined)
     throw new UsageError(
-      `${recorded} was recorded with a scenario of your own, ${file.info.scenario}: give that, too.`,
+      `${recorded} was recorded with a custom scenario, ${file.info.scenario}: pass that scenario too.`,
     );
   const found =
-    scenario === undefined ? recordedScenario(file.info, recorded, undefined) : chosen(scenario, caller);
+    scenario === undefined ? recordedScenario(file.info, recorded, undefined) : resolveRunnable(scenario, caller);
   return { file, request: { ...found, ...recordedRequest(file.info) } };
 }

@@ -1,24 +1,28 @@
 /**
- * The one way into files and directories that others may have written. Whatever is wrong with one ends a command with one line that names it:
+ * Reads untrusted input files. Every problem ends the command with one line that names the file:
  *
- *     it can't be opened, or is no whole gzip stream      told here
- *     it is not what it should be                         its reader says where, what was expected and what was found; here the name is added
- *     it is, and what was asked of it breaks all the same `brokenBy`: the command line tells whose file it was, and not a stack
+ * - This module reports a file that cannot be opened, or is not a complete gzip stream.
+ * - The file's parser reports invalid contents, and this module adds the file name.
+ * - If a file parses but later causes an error, `describeInputError` names the file instead of printing a
+ *   stack.
  */
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { unpackedBytesMax } from '../trace/outside.ts';
+import { decompressedBytesMax } from '../trace/untrusted_input.ts';
 import { TraceFormatError } from '../trace/run_info.ts';
-import { failureReason, noteOpened } from './errors.ts';
+import { failureReason, recordOpenedPath } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { msg } from '../base/message.ts';
 
-/** The name under which a file is read from the standard input. */
+/** The file name that stands for standard input. */
 export const standardInput = '-';
 
-/** Reads a file, gzipped or not, and gives what `read` makes of its bytes. Every failure is a UsageError that names the file. */
+/**
+ * Reads a file, decompresses it if it is gzipped, and returns `read(bytes)`. Throws UsageError naming the
+ * file.
+ */
 export function readOpened<Result>(path: string, read: (bytes: Buffer) => Result): Result {
-  noteOpened(path);
+  recordOpenedPath(path);
   let bytes: Buffer;
   try {
     bytes = readAll(path);
@@ -33,21 +37,21 @@ export function readOpened<Result>(path: string, read: (bytes: Buffer) => Result
   }
 }
 
-/** A pipe or a device may never end. No text can be longer than this. */
+/** The limit for a pipe or device, which may never end. No string can be longer than this. */
 const streamBytesMax = 512 * 1024 * 1024;
 
 function readAll(path: string): Buffer {
   const file = path === standardInput ? 0 : openSync(path, 'r');
   try {
     if (fstatSync(file).isFile()) return readFileSync(file);
-    // Memory that nobody has written to costs nothing.
+    // The operating system commits these pages only when they are written.
     const bytes = Buffer.allocUnsafe(streamBytesMax);
     for (let length = 0; length < bytes.length;) {
       const more = readMore(file, bytes, length);
       if (more === 0) return bytes.subarray(0, length);
       length += more;
     }
-    throw new Error(`expected its end within ${streamBytesMax >> 20} MiB, found more`);
+    throw new Error(`expected at most ${streamBytesMax >> 20} MiB, found more`);
   } finally {
     if (file !== 0) closeSync(file);
   }
@@ -55,7 +59,10 @@ function readAll(path: string): Buffer {
 
 const pauseMs = 2;
 
-/** Node makes the standard input non-blocking: a pipe whose writer is slower than we are is empty for now, and has not ended. */
+/**
+ * Reads more bytes, retrying on EAGAIN. Node makes stdin non-blocking, so a pipe with a slow writer can be
+ * empty.
+ */
 function readMore(file: number, bytes: Buffer, from: number): number {
   for (;;) {
     try {
@@ -67,22 +74,22 @@ function readMore(file: number, bytes: Buffer, from: number): number {
   }
 }
 
-/** A reader's own error, or one of Node's, such as that of a text which is too long for it. */
+/** Whether this is a parser's error, or one of Node's, such as ERR_STRING_TOO_LONG. */
 function isAboutFile(error: unknown): boolean {
-  return error instanceof Error && (/(Format|Intervention)Error$/.test(error.name) || 'code' in error);
+  return error instanceof Error && (error.name.endsWith('FormatError') || 'code' in error);
 }
 
-/** Piece by piece, and no further than what the packed bytes are worth. */
-function gunzip(packed: Uint8Array): Buffer {
-  const maxOutputLength = unpackedBytesMax(packed.length);
+/** Decompresses with a size limit, as a defence against gzip bombs. */
+function gunzip(compressed: Uint8Array): Buffer {
+  const maxOutputLength = decompressedBytesMax(compressed.length);
   try {
-    return gunzipSync(packed, { maxOutputLength });
+    return gunzipSync(compressed, { maxOutputLength });
   } catch (error) {
     const isTooMuch = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
     const found = isTooMuch ? 'more' : failureReason(error);
     const expected = isTooMuch
-      ? `at most ${maxOutputLength} bytes behind the packing`
-      : 'a whole gzip stream';
+      ? `at most ${maxOutputLength} bytes after decompression`
+      : 'a complete gzip stream';
     throw new TraceFormatError(
       msg('trace/damaged', 'damaged: expected {expected}, found {found}', { expected, found }),
     );

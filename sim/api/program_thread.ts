@@ -1,4 +1,7 @@
-/** The thread in which Node programs run. Nothing real is left in it: its time, chance and sockets are replaced before anything else is loaded. */
+/**
+ * The entry point of the worker thread that runs Node programs. It replaces timers and clocks before loading
+ * anything else, so that no module captures the real ones.
+ */
 import { installTurns } from '../runtimes/node/process.ts';
 import { installTime } from '../runtimes/node/time.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The files of a run: its trace, written and read gzipped, as binary or as JSON lines, and its timeline, a page that needs no other file.
- * Also the words for one event of it.
+ * Reads and writes a run's files: the trace (binary or JSON lines, optionally gzipped) and the self-contained
+ * HTML timeline. Also formats trace events for the terminal.
  */
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,10 +9,10 @@ import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { type ScheduledFault } from '../faults/schedule.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
-import { leakWords } from '../runtimes/node/protocol.ts';
+import { unseededWarning } from '../runtimes/node/protocol.ts';
 import { firstDifference } from '../trace/trace.ts';
 import { describeEvent, JsonLinesReader } from '../trace/json_lines.ts';
-import { argument, Kind, ownMessageTypes } from '../trace/kinds.ts';
+import { argument, Kind, customMessageTypes } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { failureReason } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -22,13 +22,13 @@ import { builtInFaults } from '../services/etcd/faults/index.ts';
 const traceFileName = 'trace.detcd';
 const timelineFileName = 'timeline.html';
 
-export interface WrittenFiles {
+/** The paths of the files that `save` wrote. */ export interface WrittenFiles {
   readonly trace: string;
-  /** Null when the page has not been built. */
+  /** The path of the HTML timeline, or null if the viewer has not been built. */
   readonly timeline: string | null;
 }
 
-/** Writes a run's trace (gzipped) and its standalone timeline into a folder, which is created. */
+/** Writes a run's gzipped trace and standalone timeline into `directory`, creating it if needed. */
 export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
   try {
     mkdirSync(directory, { recursive: true });
@@ -48,7 +48,7 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
 const standalonePage = fileURLToPath(new URL('dist/viz/standalone.html', packageRoot));
 const tracePlaceholder = '__DETCD_TRACE__';
 
-/** The standalone page with a gzipped trace in it; null when the page has not been built. */
+/** Returns the standalone viewer with a gzipped trace embedded, or null if the viewer has not been built. */
 export function timelinePage(trace: Uint8Array): string | null {
   if (!existsSync(standalonePage)) return null;
   const page = readFileSync(standalonePage, 'utf8');
@@ -57,7 +57,10 @@ export function timelinePage(trace: Uint8Array): string | null {
   return parts.join(Buffer.from(trace).toString('base64'));
 }
 
-/** Reads a trace file or one of JSON lines, gzipped or not, or the trace in a run's folder. Every failure is a UsageError that names the file. */
+/**
+ * Reads a trace in either format, gzipped or not. `path` may be a run's directory. Throws UsageError naming
+ * the file.
+ */
 export function readRunFile(path: string): RunFile {
   return readOpened(traceAt(path), (bytes) => {
     const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
@@ -66,7 +69,7 @@ export function readRunFile(path: string): RunFile {
   });
 }
 
-/** Of a folder that a run was written to: its trace. */
+/** Returns the trace file inside `path` if that is a directory, or else `path` itself. */
 export function traceAt(path: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path;
   const inside = join(path, traceFileName);
@@ -74,11 +77,11 @@ export function traceAt(path: string): string {
   throw new UsageError(`${path}: expected a trace file, found a directory without ${traceFileName}.`);
 }
 
-/** Text of this many bytes at a time: Node's strings end at half a gigabyte. */
+/** The number of bytes to decode at a time, because Node's strings are limited to about 512 MB. */
 const pieceBytes = 1 << 22;
 const newline = 0x0a;
 
-/** A run that was written as JSON lines. Throws TraceFormatError. */
+/** Parses a trace in the JSON lines format. Throws TraceFormatError. */
 function readLines(bytes: Buffer): RunFile {
   const reader = new JsonLinesReader();
   for (let start = 0; start < bytes.length;) {
@@ -91,40 +94,40 @@ function readLines(bytes: Buffer): RunFile {
   return reader.finish();
 }
 
-/** Where two runs that should be the same part, and which calls of a Node program may have made them. */
-export function differenceLines(recorded: RunFile, again: RunFile): string[] {
-  const told = (file: RunFile, row: number): string =>
+/** Describes the first event at which two runs diverge, and lists unseeded calls that may be the cause. */
+export function differenceLines(recorded: RunFile, replayed: RunFile): string[] {
+  const eventAt = (file: RunFile, row: number): string =>
     row < file.trace.length ? describeEvent(file, row) : 'ends here';
-  // Rows have texts by their numbers, so the words may part sooner.
-  const parting = firstDifference(recorded.trace, again.trace);
+  // Prefix digests cover only string ids, so the strings themselves may differ at an earlier event.
+  const divergence = firstDifference(recorded.trace, replayed.trace);
   let at = 0;
-  while (at < parting && told(recorded, at) === told(again, at)) at++;
+  while (at < divergence && eventAt(recorded, at) === eventAt(replayed, at)) at++;
   return [
     `first difference at event ${at}:`,
-    `  recorded  ${told(recorded, at)}`,
-    `  replayed  ${told(again, at)}`,
-    ...again.trace.strings.filter((text) => text.endsWith(leakWords)),
+    `  recorded  ${eventAt(recorded, at)}`,
+    `  replayed  ${eventAt(replayed, at)}`,
+    ...replayed.trace.strings.filter((text) => text.endsWith(unseededWarning)),
   ];
 }
 
-/** One event as a person reads it: interventions, which a trace has as data, in words. */
-export function eventWords(file: RunFile, index: number): string {
+/** Formats one event for the terminal. A fault is shown as its description instead of its JSON. */
+export function formatEvent(file: RunFile, index: number): string {
   const { trace, info } = file;
-  // Another system's messages have names of their own, and none of raft's fields.
-  const told = describeEvent(file, index).replace(
+  // Non-raft messages have their own type names, and none of raft's fields.
+  const line = describeEvent(file, index).replace(
     / type=(\d+)(?: term=.*(?= bytes=))?/,
     (whole, number: string) => {
-      const name = info.messageTypes?.[Number(number) - ownMessageTypes.first];
+      const name = info.messageTypes?.[Number(number) - customMessageTypes.first];
       return name === undefined ? whole : ` type=${name}`;
     },
   );
-  if (trace.kinds[index] !== Kind.fault) return told;
+  if (trace.kinds[index] !== Kind.fault) return line;
   const action = builtInFaults.actionIn(trace.text(index, argument('fault', 'text')));
-  if (action === null) return told;
-  const place = told.slice(0, told.indexOf(' intervene'));
+  if (action === null) return line;
+  const place = line.slice(0, line.indexOf(' fault'));
   return `${place}: ${builtInFaults.describe(action, info).message}`;
 }
 
-export function interventionWords(intervention: ScheduledFault, info: RunInfo): string {
-  return builtInFaults.describeTimed(intervention, info).message;
+export function formatScheduledFault(fault: ScheduledFault, info: RunInfo): string {
+  return builtInFaults.describeTimed(fault, info).message;
 }

@@ -34,8 +34,11 @@ export const overridesSchema: z.ZodObject = z
   })
   .partial();
 
-/** A scenario of the catalogue by its name, or of a file by its path; then with what a trace says of the file. */
-export function scenarioChosen(name: string): {
+/**
+ * Resolves a built-in scenario's name, or a scenario file's path. For a file it also returns the `source` to
+ * record.
+ */
+export function resolveScenario(name: string): {
   readonly scenario: CompleteScenario;
   readonly source?: ScenarioSource;
 } {
@@ -67,7 +70,9 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
   };
 }
 
-/** The scenario of the trace at `path`. Throws UsageError unless `file` is the one that it was recorded with. */
+/**
+ * The scenario of the trace at `path`. Throws UsageError unless `file` is the one that it was recorded with.
+ */
 export function recordedScenario(
   { scenario: name, options: { source } }: RunInfo,
   path: string,
@@ -75,9 +80,9 @@ export function recordedScenario(
 ): Pick<RunRequest, 'scenario' | 'source'> {
   if (source === undefined) {
     if (file === undefined) return { scenario: scenarioNamed(name) };
-    throw new UsageError(`--scenario: ${path} was recorded with ${name}, a scenario of the catalogue.`);
+    throw new UsageError(`--scenario: ${path} was recorded with the built-in scenario ${name}.`);
   }
-  const recorded = `${path} was recorded with a scenario of its own, ${name} in ${source.file} (crc32c ${source.crc32c})`;
+  const recorded = `${path} was recorded with the custom scenario ${name} in ${source.file} (crc32c ${source.crc32c})`;
   if (file === undefined) throw new UsageError(`${recorded}: name that file with --scenario FILE.`);
   const found = loadScenario(file);
   if (found.source.crc32c !== source.crc32c || found.scenario.name !== name) {

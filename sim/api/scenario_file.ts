@@ -1,6 +1,6 @@
 /**
- * A scenario from a person's own file. It is compiled where it needs to be, imported, and held against the form of a scenario, so that a
- * mistake in it is told as a sentence that names the field. Its checksum goes into the trace: only the same file gives the same run.
+ * A scenario loaded from a user's file. The file is compiled if necessary, imported and validated. Its
+ * checksum is recorded in the trace, because only the same file reproduces the same run.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { url as inspectorUrl } from 'node:inspector';
@@ -26,14 +26,14 @@ import { findLine, isMisuse, withUserLine } from './user_code.ts';
 export interface LoadedScenario {
   readonly scenario: CompleteScenario;
   readonly source: ScenarioSource;
-  /** What Node imports: the file itself, or what it was compiled to for as long as this process lives. */
+  /** The path that Node imports: the file itself, or a temporary compiled copy that is deleted at exit. */
   readonly module: string;
 }
 
 const javaScript = ['.js', '.mjs', '.cjs'];
 const typeScript = ['.ts', '.mts'];
 
-/** Whether a person means a file and not a name of the catalogue. */
+/** Whether `name` is a file path rather than the name of a built-in scenario. */
 export function namesFile(name: string): boolean {
   return /[\\/]/.test(name) || [...javaScript, ...typeScript].includes(extname(name));
 }
@@ -41,8 +41,8 @@ export function namesFile(name: string): boolean {
 const loaded = new Map<string, LoadedScenario>();
 
 /**
- * Reads a file whose default export is a Scenario: JavaScript as it is; TypeScript by Node where Node can (22.18 and later), else bundled
- * by esbuild. Throws UsageError that names the file. The same file is read once.
+ * Loads a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively on
+ * Node 22.18 and later, and is bundled with esbuild otherwise. Throws UsageError naming the file.
  */
 export function loadScenario(path: string): LoadedScenario {
   const absolute = resolve(path);
@@ -65,31 +65,36 @@ function sourceOf(path: string, absolute: string): ScenarioSource {
   }
 }
 
-/** The Scenario that a module exports, which was a file that a person named `path`. */
+/**
+ * Returns the scenario that `module` exports. `path` is the file as the user wrote it, for error messages.
+ */
 export function scenarioIn(path: string, module: string): CompleteScenario {
   const scenario = completeScenario(defaultExport(path, module), path);
   if (catalogue.some(({ name }) => name === scenario.name)) {
     throw new UsageError(
-      `${path}: the catalogue has a scenario "${scenario.name}": give yours another \`name\`.`,
+      `${path}: there is a built-in scenario "${scenario.name}": give yours another \`name\`.`,
     );
   }
   watchForLoops(path);
   return scenario;
 }
 
-/** The watchdog looks once a second. */
+/** The watchdog polls once a second, and reports a callback that is still running after this many polls. */
 const loopSeconds = 5;
 
-/** Lets the watchdog's thread ask this one whether it is stuck in a callback. Not under a debugger, whose breakpoints look the same. */
+/**
+ * Installs the hook that the watchdog thread calls to detect an endless loop. Skipped under a debugger,
+ * because a breakpoint looks like a loop.
+ */
 function watchForLoops(path: string): void {
   const name = Symbol.for('detcd: look for a loop');
   if (name in globalThis || inspectorUrl() !== undefined) return;
-  let [last, looks] = [0, 0];
+  let [last, polls] = [0, 0];
   const lookForLoop = (): string | null => {
     const { begun, ended, waiting } = callbackCounts;
-    looks = begun === last && begun > ended && waiting === 0 ? looks + 1 : 0;
+    polls = begun === last && begun > ended && waiting === 0 ? polls + 1 : 0;
     last = begun;
-    if (looks < loopSeconds) return null;
+    if (polls < loopSeconds) return null;
     const { location } = locate(new Error().stack);
     const place = location === undefined ? path : `${location.file}:${location.line}`;
     return `${place}: a callback has not returned for ${loopSeconds} s. No time passes within one: to wait, use machine.after or client.sleep.`;
@@ -100,7 +105,7 @@ function watchForLoops(path: string): void {
 
 function defaultExport(path: string, module: string): unknown {
   const exports = required(path, module);
-  // Of a CommonJS module, what it exports is the whole.
+  // A CommonJS module may export the scenario as `module.exports` itself.
   if (exports.default !== undefined || !types.isModuleNamespaceObject(exports))
     return exports.default ?? exports;
   const [name] = Object.keys(exports);
@@ -112,7 +117,7 @@ function defaultExport(path: string, module: string): unknown {
 }
 
 function required(path: string, module: string): { readonly default?: unknown } {
-  // Errors then name the line that the person wrote.
+  // With source maps, errors point to the line that the user wrote.
   if (typeScript.includes(extname(path))) process.setSourceMapsEnabled(true);
   try {
     return createRequire(import.meta.url)(module) as object;
@@ -120,8 +125,8 @@ function required(path: string, module: string): { readonly default?: unknown } 
     if (isMisuse(error)) throw withUserLine(path, error);
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
-      throw new UsageError(`${path}: awaits at its top level; a scenario has nothing to wait for there.`);
-    const help = /'detcd'/.test(String(error)) ? ' Install detcd beside it (docs/how-to/install.md says how).' : '';
+      throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
+    const help = /'detcd'/.test(String(error)) ? ' Install detcd in that project (see docs/how-to/install.md).' : '';
     throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
   }
 }
@@ -133,7 +138,7 @@ function moduleOf(path: string, absolute: string): string {
     const known = [...typeScript, ...javaScript].join(', ');
     throw new UsageError(`${path}: expected a scenario's file to end in ${known}.`);
   }
-  // Node says so where it reads TypeScript: `strip` or `transform`.
+  // This is `strip` or `transform` if Node can load TypeScript natively.
   const reads = (process.features as { readonly typescript?: string | false }).typescript;
   if (typeof reads === 'string') return absolute;
   return bundled(path, absolute);

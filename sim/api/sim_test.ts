@@ -1,4 +1,6 @@
-/** Scenarios as tests: `simTest('nothing is lost', { seeds: 100 }, scenario)` in a file of vitest's, Jest's or node:test's. */
+/**
+ * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -10,11 +12,11 @@ import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { shrink, ShrinkError } from '../search/shrink.ts';
-import { leftInWords } from '../search/shrunk_words.ts';
+import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
-import { reproducingLine } from './command_lines.ts';
+import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { plural } from './format.ts';
 import type { DefaultMachines } from './pure/index.ts';
@@ -25,21 +27,21 @@ import { callerOf } from './user_code.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
-  /** New seeds to run, after those of the corpus. */
+  /** The number of new seeds to run, after the saved seeds that failed before. */
   readonly seeds: number;
   /** The first new seed (default 1). */
   readonly from?: number;
-  /** Whether each goal must be reached by some seed (default: from 10 new seeds on). */
+  /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10). */
   readonly goals?: boolean;
-  /** The scenario's own file, if it has one: then the line that runs it without a test runner is printed, too. */
+  /** The scenario's file, if it has one. A failure then also prints a `detcd run` command. */
   readonly file?: string;
-  /** Real time for all seeds, in ms (default 10 s for each). */
+  /** The wall-time limit for the whole test (default: 10 s per seed, plus 100 s). */
   readonly timeoutMs?: number;
   /** Wall time for shrinking a failing seed (default 10,000). */
   readonly shrinkMs?: number;
   /**
-   * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or one
-   * that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
+   * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or
+   * one that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
    */
   readonly finds?: string | ((violation: Violation) => boolean);
 }
@@ -59,7 +61,7 @@ const optionsSchema = overridesSchema.extend({
 const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);
 const corpusSchema = z.record(z.string(), z.array(z.string().regex(/^\d+$/, 'a string of digits')));
 
-/** Seeds that have failed before, by the name of the test: JSON beside the test, to be committed. */
+/** Seeds that have failed before, by test name. They are stored in a JSON file that users should commit. */
 export type Corpus = Readonly<Record<string, readonly string[]>>;
 
 /** A seed failed, or a goal was never reached. The message has the command that reproduces it. */
@@ -69,13 +71,13 @@ export class SimTestError extends Error {
 
 const msPerSeed = 10_000;
 
-/** Of fewer seeds nobody expects every goal. The seeds are the same every time, so chance decides only once. */
+/** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
 const goalSeedsMin = 10;
 
 /**
- * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test, then
- * new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to `runs/`.
- * DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
+ * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
+ * then new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to
+ * `runs/`. DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
  *
  * @example
  * simTest('an invoice is charged once', {
@@ -106,7 +108,9 @@ const commandOf = {
 
 export type RunnerName = keyof typeof commandOf;
 
-/** Declares a test. The runner tells the body which file it is in, if it knows. */
+/**
+ * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path.
+ */
 export type Declare = (name: string, timeoutMs: number, body: (testPath?: string) => Promise<void>) => void;
 
 /** The longest that a timer can wait. */
@@ -124,7 +128,7 @@ export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
     const { frame, file } = callerOf(simTest);
     declare(name, isDebugging() ? neverMs : Math.min(timeoutMs, neverMs), (testPath = file) =>
       runSimTest(name, options, scenario, testPath, runner).catch((error: unknown) => {
-        // The runner then shows the person's test, and not these lines.
+        // Make the runner point at the user's test instead of this file.
         if (error instanceof SimTestError || error instanceof UsageError)
           error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
         throw error;
@@ -133,7 +137,7 @@ export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
   };
 }
 
-/** What the test does, for the test file at `testPath`. Throws SimTestError. */
+/** Runs the body of a `simTest` that is declared in `testPath`. Throws SimTestError. */
 export async function runSimTest(
   name: string,
   options: SimTestOptions,
@@ -149,7 +153,7 @@ export async function runSimTest(
   const seeds = seedsFor(options, known);
   if (seeds.length === 0) {
     throw new SimTestError(
-      `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has none of this test`,
+      `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has no seeds for this test`,
     );
   }
   for (const seed of seeds) {
@@ -159,25 +163,25 @@ export async function runSimTest(
       if (problem === null && isSought(file.info.verdict, options)) return;
       if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
-      // Runners take a test's name for a regular expression.
-      const again = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
+      // Test runners treat the name filter as a regular expression.
+      const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
       const [headline, ...details] = problem === null ? explainFailure(request, file, options) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-      lines.push(`again: DETCD_SEED=${seed} ${again}`);
+      lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null)
-        lines.push(`or:    ${reproducingLine(file.info, { scenario: named })}`);
+        lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
       throw new SimTestError(lines.join('\n'));
     }
     for (const { goal, reached } of file.info.sometimes) if (reached) missed.delete(goal);
-    // The runner's thread must answer in between.
+    // Yield to the event loop, so that the test runner can report progress and enforce its timeout.
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
   }
   if (options.finds !== undefined)
-    throw new SimTestError(`no seed of ${seeds.length} found ${String(options.finds)}`);
-  const judged = process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
-  if (judged && missed.size > 0) {
-    throw new SimTestError(`no seed of ${options.seeds} reached this goal: ${[...missed].join('; ')}`);
+    throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
+  const checksGoals = process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
+  if (checksGoals && missed.size > 0) {
+    throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
 }
 
@@ -193,7 +197,7 @@ function requestFor(scenario: CompleteScenario, seed: string, options: SimTestOp
   return { ...Object.fromEntries(overrides), scenario, seed };
 }
 
-/** `problem` explains, in lines, why the seed has no verdict to go by: it threw, or it is not deterministic. */
+/** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
 type SeedOutcome =
   | { readonly file: RunFile; readonly problem: null }
   | { readonly file: RunFile | null; readonly problem: readonly string[] };
@@ -237,9 +241,9 @@ function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 
     checks,
   } = file.info.verdict;
   if (violation === undefined) {
-    const undecided = checks.filter(({ status }) => status !== 'passed' && status !== 'not guaranteed');
+    const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
     return [
-      ...undecided.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
+      ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
       writeTimeline(file),
     ];
   }
@@ -263,15 +267,15 @@ function shrinkFailure(
 ): { file: RunFile; lines: string[] } {
   const untilMs = performance.now() + shrinkMs;
   try {
-    const { file, before, after, violation } = shrink(request, { goOn: () => performance.now() < untilMs });
+    const { file, before, after, violation } = shrink(request, { shouldContinue: () => performance.now() < untilMs });
     const [had = 0, needs = 0] = [before, after].map(
       ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
     );
-    const steps = leftInWords(file, after);
+    const steps = describeShrunkRun(file, after);
     const omitted = steps.splice(stepsShownMax).length;
     if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
     if (steps.length > 0) steps.push(`then ${violation.message}`);
-    const summary = needs === 0 ? 'It takes no fault.' : `${needs} of its ${plural(had, 'fault')} will do:`;
+    const summary = needs === 0 ? 'It reproduces without any fault.' : `Shrunk to ${needs} of ${plural(had, 'fault')}:`;
     return { file, lines: [summary, ...steps.map((step) => `  ${step}`)] };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.

@@ -1,34 +1,38 @@
 /**
- * The results of a campaign for people and programs: put together from the files of all shards, as a text, as JSON, and as a page. Uses
- * nothing of Node.js, for the page in the browser shows the same numbers.
+ * Merges the results of a campaign's shards, and formats them as text, JSON or HTML. It uses no Node.js API,
+ * because the viewer shows the same numbers.
  */
 import { failpointSites } from '../../core/server/config.ts';
 import {
   type FailureGroup,
   type GoalTally,
-  redReasons,
+  failureReasons,
   type ScenarioTally,
   type SwarmResult,
   type SwarmTally,
   tally,
 } from '../search/swarm.ts';
-import { escapedHtml, grouped, leftText, plural, type Style, locatedMessage, wrapped } from './format.ts';
+import { escapeHtml, grouped, formatElapsed, plural, type Style, locatedMessage, wrapped } from './format.ts';
 import { exitCodes } from './errors.ts';
+import { formatVerdict } from './verdict.ts';
 import { UsageError } from '../base/usage_error.ts';
-import { reproducingLine } from './command_lines.ts';
+import { reproduceCommand } from './command_lines.ts';
 import type { ResultsFile, SessionSource } from '../search/swarm_results.ts';
 import type { StructuredMessage } from '../base/message.ts';
 
-/** Results of one campaign: of one file, or of its shards. */
-interface Collected {
+/** The merged results of one campaign. */
+interface CampaignResults {
   readonly build: string;
   readonly counted: SwarmTally;
   readonly goalRuns: number;
-  /** Why it is red, a sentence each; none if it is green. */
-  readonly red: readonly StructuredMessage[];
-  /** What has no results yet, a few words each: then green is green so far. */
+  /** The reasons why the swarm failed. Empty if nothing failed. */
+  readonly reasons: readonly StructuredMessage[];
+  /**
+   * Descriptions of the shards and runs that have no results yet. They make a swarm without failures
+   * inconclusive.
+   */
   readonly missing: readonly string[];
-  /** Of all files together, as if they had run at the same time. */
+  /** The sum over all files, as if the shards had run at the same time. */
   readonly seedsPerMinute: number;
   readonly elapsedMs: number;
   readonly files: readonly string[];
@@ -36,25 +40,25 @@ interface Collected {
 }
 
 /**
- * Puts files together. `judgeGoals`: whether a goal that was never reached is red. `allShards`: whether a campaign's other shards should be
- * there. Throws UsageError if they are not of one build and one set of scenario files.
+ * Merges results files. With `checkGoals`, an unreached goal fails the swarm. With `allShards`, absent shards
+ * count as missing. Throws UsageError if the files come from different builds or different scenario files.
  */
 export function collect(
   files: readonly ResultsFile[],
-  { judgeGoals = true, allShards = false } = {},
-): Collected {
+  { checkGoals = true, allShards = false } = {},
+): CampaignResults {
   const builds = new Map<string, string>();
   const sources: Record<string, SessionSource> = {};
   let goalRuns = 0;
   for (const { path, sessions } of files) {
     for (const session of sessions) {
       builds.set(session.build, path);
-      if (judgeGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
+      if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
       for (const [name, source] of Object.entries(session.sources)) {
         const known = sources[name];
         if (known !== undefined && known.crc32c !== source.crc32c) {
           throw new UsageError(
-            `${path}: ${name} is another file than in the results before it (crc32c ${source.crc32c}, not ${known.crc32c}).`,
+            `${path}: the file of ${name} differs from the one in earlier results (crc32c ${source.crc32c}, not ${known.crc32c}).`,
           );
         }
         sources[name] = source;
@@ -70,7 +74,7 @@ export function collect(
     build: [...builds.keys()][0] ?? '',
     counted,
     goalRuns,
-    red: redReasons(counted, goalRuns),
+    reasons: failureReasons(counted, goalRuns),
     missing: missingParts(files, allShards),
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
@@ -79,27 +83,27 @@ export function collect(
   };
 }
 
-/** 0 for green, 1 for red, 3 for green so far. */
-export function exitCodeOf({ red, missing }: Pick<Collected, 'red' | 'missing'>): number {
-  if (red.length > 0) return exitCodes.violation;
-  return missing.length > 0 ? exitCodes.undecided : exitCodes.passed;
+/** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
+export function exitCodeOf({ reasons, missing }: Pick<CampaignResults, 'reasons' | 'missing'>): number {
+  if (reasons.length > 0) return exitCodes.failed;
+  return missing.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
 }
 
 function perMinute({ results, elapsedMs }: ResultsFile): number {
   return elapsedMs === 0 ? 0 : (results.length * 60_000) / elapsedMs;
 }
 
-/** The command that makes a run again. */
-function againLine(
+/** Returns the command that reproduces a run. */
+function commandFor(
   { scenario, seed, members, clients, durationMs, bugs }: SwarmResult,
-  sources: Collected['sources'],
+  sources: CampaignResults['sources'],
 ): string {
   const options = { members, clients, durationMs, bugs };
   const path = sources[scenario]?.path;
-  return reproducingLine({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
+  return reproduceCommand({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
 }
 
-/** What of a campaign has no results, a few words each: machines that have not sent theirs, and those that were stopped before their end. */
+/** Describes the missing parts of a campaign: shards without a file, and shards that stopped early. */
 function missingParts(files: readonly ResultsFile[], allShards: boolean): string[] {
   return [...(allShards ? missingShards(files) : []), ...files.flatMap(unfinished)];
 }
@@ -121,13 +125,13 @@ function unfinished({ path, sessions, results }: ResultsFile): string[] {
   return missing > 0 ? [`${grouped(missing)} of ${grouped(planned)} runs of ${path}`] : [];
 }
 
-/** A swarm's results for programs: `detcd report --json`, `detcd swarm --json`. */
-export function reportJson(collected: Collected) {
-  const { counted, red, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
+/** The output of `detcd report --json` and `detcd swarm --json`. */
+export function reportJson(collected: CampaignResults) {
+  const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
   return {
     build,
-    green: red.length === 0,
-    red,
+    passed: reasons.length === 0,
+    reasons,
     missing,
     files,
     runs: counted.runs,
@@ -145,7 +149,7 @@ export function reportJson(collected: Collected) {
         scenario: run.scenario,
         seed: run.seed,
         digest: run.digest,
-        again: againLine(run, sources),
+        reproduce: commandFor(run, sources),
       })),
     })),
     faults: counted.faults,
@@ -158,27 +162,34 @@ export function reportJson(collected: Collected) {
 const groupsShown = 20;
 const linesShown = 3;
 
-/** What a person reads after a swarm, and of its results later. */
-export function summary(collected: Collected, style: Style): string {
-  const { counted } = collected;
-  const out = [...verdictLines(collected, style), '', ...table(counted.scenarios, style)];
-  if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
+/**
+ * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run failed, the command that reproduces it.
+ */
+export function formatSwarmReport(collected: CampaignResults, style: Style): string {
+  const { counted, sources } = collected;
+  const out = table(counted.scenarios, style);
   out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
+  if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
+  out.push('', ...verdictLines(collected, style));
+  const firstFailure = counted.groups[0]?.runs[0];
+  if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, sources)}`);
   return out.join('\n');
 }
 
-function verdictLines({ red, missing, counted }: Collected, style: Style): string[] {
-  const held = `every guarantee held in ${plural(counted.runs, 'run')}`;
-  if (red.length === 0 && missing.length === 0) return [style(`GREEN  ${held}`, 'green')];
-  if (red.length === 0)
-    return [style(`GREEN SO FAR  ${held}`, 'yellow'), wrapped(`missing: ${missing.join(', ')}`, '  ')];
-  return [style('RED', 'red'), ...red.map((reason) => wrapped(reason.message, '  '))];
+function verdictLines({ reasons, missing, counted }: CampaignResults, style: Style): string[] {
+  const [first, ...others] = reasons;
+  // There can be a reason for each missed goal, so the others go above the verdict.
+  if (first !== undefined)
+    return [...others.map(({ message }) => wrapped(message, '  ')), formatVerdict('failed', first.message, style)];
+  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  if (missing.length === 0) return [formatVerdict('passed', held, style)];
+  return [wrapped(`missing: ${missing.join(', ')}`, '  '), formatVerdict('inconclusive', held, style)];
 }
 
-/** Columns as wide as they must be: the first to the left, the others to the right. */
+/** Formats the scenario table. The first column is left-aligned, and the others are right-aligned. */
 function table(scenarios: readonly ScenarioTally[], style: Style): string[] {
   const rows = [
-    ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'times real', 'events/s', 'goals'],
+    ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'],
     ...scenarios.map(scenarioRow),
   ];
   const widths = (rows[0] as string[]).map((_, at) =>
@@ -195,7 +206,7 @@ function table(scenarios: readonly ScenarioTally[], style: Style): string[] {
   });
 }
 
-/** Speeds are of one thread. */
+/** Speeds are per thread. */
 function scenarioRow(counted: ScenarioTally): string[] {
   const { scenario, runs, failedRuns, virtualNs, traceEvents, goals } = counted;
   const wallMs = Math.max(1, counted.wallMs);
@@ -204,14 +215,14 @@ function scenarioRow(counted: ScenarioTally): string[] {
     grouped(runs),
     grouped(failedRuns),
     grouped(Math.round((runs * 60_000) / wallMs)),
-    leftText(virtualNs / 1e6),
+    formatElapsed(virtualNs / 1e6),
     grouped(Math.round(virtualNs / 1e6 / wallMs)),
     grouped(Math.round((traceEvents * 1000) / wallMs)),
     `${goals.filter(({ reached }) => reached > 0).length}/${goals.length}`,
   ];
 }
 
-function failureLines(collected: Collected, style: Style): string[] {
+function failureLines(collected: CampaignResults, style: Style): string[] {
   const { groups } = collected.counted;
   const out = [style(`failures, in ${plural(groups.length, 'group')}`, 'bold')];
   for (const group of groups.slice(0, groupsShown)) out.push('', ...groupLines(group, collected, style));
@@ -221,8 +232,8 @@ function failureLines(collected: Collected, style: Style): string[] {
   return out;
 }
 
-function groupLines({ example, runs }: FailureGroup, { sources }: Collected, style: Style): string[] {
-  const shown = runs.slice(0, linesShown).map((run) => `    ${againLine(run, sources)}`);
+function groupLines({ example, runs }: FailureGroup, { sources }: CampaignResults, style: Style): string[] {
+  const shown = runs.slice(0, linesShown).map((run) => `    ${commandFor(run, sources)}`);
   const more = runs.length - shown.length;
   // A string that a check returns has no id or line of its own, so the group may hold several bugs.
   const isPlainString = example.location === undefined && example.messageId === 'verbatim';
@@ -246,26 +257,26 @@ function seedList(runs: FailureGroup['runs']): string {
   return names.join(', ') + (runs.length > seedsShown ? ', ...' : '');
 }
 
-function goalLines({ counted, goalRuns }: Collected, style: Style): string[] {
+function goalLines({ counted, goalRuns }: CampaignResults, style: Style): string[] {
   const goals = counted.scenarios.flatMap(({ scenario, goals: own }) =>
     own.map((goal) => ({ scenario, ...goal })),
   );
   if (goals.length === 0) return [];
   const never = goals.filter(({ reached }) => reached === 0);
-  const judged = never.filter(({ of }) => goalRuns > 0 && of >= goalRuns);
-  const open = never.filter((goal) => !judged.includes(goal));
-  const told = open.length > openGoalsShown ? [] : open;
+  const unreached = never.filter(({ of }) => goalRuns > 0 && of >= goalRuns);
+  const open = never.filter((goal) => !unreached.includes(goal));
+  const listed = open.length > openGoalsShown ? [] : open;
   const line = ({ scenario, goal, of }: (typeof never)[number]): string =>
     `              not in ${plural(of, 'run')} of ${scenario}: ${goal}`;
-  const why = goalRuns === 0 ? 'not judged here' : `judged from ${goalRuns} runs of a scenario on`;
+  const why = goalRuns === 0 ? 'not checked here' : `checked once a scenario has ${goalRuns} runs`;
   return [
     `  goals       ${goals.length - never.length} of ${goals.length} reached at least once${open.length > 0 ? `; the others are ${why}` : ''}`,
-    ...judged.map((goal) => style(line(goal), 'red')),
-    ...told.map((goal) => style(line(goal), 'yellow')),
+    ...unreached.map((goal) => style(line(goal), 'red')),
+    ...listed.map((goal) => style(line(goal), 'yellow')),
   ];
 }
 
-/** Of more goals that chance may have missed, only the count is told. */
+/** If more unchecked goals than this were not reached, the report shows only their number. */
 const openGoalsShown = 5;
 
 const sitesShown = 8;
@@ -281,11 +292,11 @@ function canaryLines({ canary: { bug, runs, found } }: SwarmTally, style: Style)
   return [found === 0 ? style(line, 'red') : line];
 }
 
-function numberLines({ counted, seedsPerMinute, elapsedMs }: Collected): string[] {
+function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string[] {
   const { faults, failpoints, virtualNs } = counted;
   const speed = `${grouped(Math.round(seedsPerMinute))} seeds/min`;
   const out = [
-    `  took        ${leftText(elapsedMs)}, ${speed}, ${leftText(virtualNs / 1e6)} of virtual time`,
+    `  took        ${formatElapsed(elapsedMs)}, ${speed}, ${formatElapsed(virtualNs / 1e6)} of virtual time`,
   ];
   const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
   out.push(wrapped(`faults      ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
@@ -293,11 +304,11 @@ function numberLines({ counted, seedsPerMinute, elapsedMs }: Collected): string[
   if (sites.length > 0) {
     const fired = sites.filter(([, count]) => count > 0).length;
     const silent = sites.filter(([, count]) => count === 0).map(([site]) => site);
-    const known = `${fired} of ${failpointSites.length} ended a member`;
+    const known = `${fired} of ${failpointSites.length} fired`;
     const never = failpointSites.filter((site) => failpoints[site] === undefined);
-    const vain = silent.length > 0 ? `; armed in vain: ${someOf(silent)}` : '';
+    const unfired = silent.length > 0 ? `; armed but never fired: ${someOf(silent)}` : '';
     const unarmed = never.length > 0 ? `; never armed: ${someOf(never)}` : '';
-    const line = `failpoints  ${known}${vain}${unarmed}`;
+    const line = `failpoints  ${known}${unfired}${unarmed}`;
     out.push(wrapped(line, '  ').replaceAll('\n  ', '\n              '));
   }
   return out;
@@ -321,13 +332,13 @@ pre { background: var(--soft); padding: 0.6rem; overflow-x: auto; }
 .bar { display: inline-block; height: 0.7rem; background: var(--bar); }
 .figures { display: flex; flex-wrap: wrap; gap: 1rem 2.5rem; } .figures b { display: block; font-size: 1.3rem; font-weight: 600; }`;
 
-/** A swarm's results as one page that needs nothing else, light or dark as its reader likes it. */
-export function swarmPage(collected: Collected): string {
+/** Formats a swarm's results as a self-contained HTML page with light and dark themes. */
+export function swarmPage(collected: CampaignResults): string {
   const { counted, build } = collected;
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>detcd swarm</title>
 <style>${style}</style></head><body>
-<h1>detcd swarm <span class="dim">build ${escapedHtml(build)}</span></h1>
+<h1>detcd swarm <span class="dim">build ${escapeHtml(build)}</span></h1>
 ${verdict(collected)}
 ${figures(collected)}
 <h2>Scenarios</h2>
@@ -342,15 +353,15 @@ ${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${co
 `;
 }
 
-function verdict({ red, missing, counted }: Collected): string {
-  const held = `every guarantee held in ${plural(counted.runs, 'run')}`;
-  if (red.length === 0 && missing.length > 0)
-    return `<p class="warn">GREEN SO FAR: ${held}; missing are ${escapedHtml(missing.join(', '))}</p>`;
-  if (red.length === 0) return `<p class="good">GREEN: ${held}</p>`;
-  return `<p class="bad">RED</p><ul>${red.map((reason) => `<li>${escapedHtml(reason.message)}</li>`).join('')}</ul>`;
+function verdict({ reasons, missing, counted }: CampaignResults): string {
+  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  if (reasons.length === 0 && missing.length > 0)
+    return `<p class="warn">INCONCLUSIVE: ${held}; missing: ${escapeHtml(missing.join(', '))}</p>`;
+  if (reasons.length === 0) return `<p class="good">PASSED: ${held}</p>`;
+  return `<p class="bad">FAILED</p><ul>${reasons.map((reason) => `<li>${escapeHtml(reason.message)}</li>`).join('')}</ul>`;
 }
 
-function figures({ counted, seedsPerMinute, elapsedMs }: Collected): string {
+function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string {
   const { canary, goals } = {
     canary: counted.canary,
     goals: counted.scenarios.flatMap((each) => each.goals),
@@ -360,42 +371,42 @@ function figures({ counted, seedsPerMinute, elapsedMs }: Collected): string {
     ['runs', grouped(counted.runs)],
     ['failed', grouped(counted.failedRuns)],
     ['seeds per minute', grouped(Math.round(seedsPerMinute))],
-    ['real time', leftText(elapsedMs)],
-    ['virtual time', leftText(counted.virtualNs / 1e6)],
+    ['wall time', formatElapsed(elapsedMs)],
+    ['virtual time', formatElapsed(counted.virtualNs / 1e6)],
     ['goals reached', `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
     [`canary found (${canary.bug})`, canaryText],
   ];
-  const each = all.map(([name, value]) => `<span><b>${escapedHtml(value)}</b>${escapedHtml(name)}</span>`);
+  const each = all.map(([name, value]) => `<span><b>${escapeHtml(value)}</b>${escapeHtml(name)}</span>`);
   return `<p class="figures">${each.join('')}</p>`;
 }
 
 function scenarioTable(scenarios: readonly ScenarioTally[]): string {
-  const names = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'times real', 'events/s', 'goals'];
+  const names = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
   const head = names.map((name) => `<th>${name}</th>`).join('');
   const rows = scenarios.map((scenario) => {
     const cells = scenarioRow(scenario).map((cell, at) => {
       const bad = at === 2 && scenario.failedRuns > 0 ? ' class="bad"' : '';
-      return `<td${bad}>${escapedHtml(cell)}</td>`;
+      return `<td${bad}>${escapeHtml(cell)}</td>`;
     });
     return `<tr>${cells.join('')}</tr>`;
   });
-  return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are of one thread.</p>`;
+  return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are per thread.</p>`;
 }
 
-function failure({ signature, example, runs }: FailureGroup, { sources }: Collected): string {
-  const lines = runs.slice(0, pageLinesShown).map((run) => againLine(run, sources));
+function failure({ signature, example, runs }: FailureGroup, { sources }: CampaignResults): string {
+  const lines = runs.slice(0, pageLinesShown).map((run) => commandFor(run, sources));
   const more = runs.length - lines.length;
   const why =
     example.details.length === 0
       ? ''
-      : `<pre>${escapedHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
-  return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapedHtml(example.id)}</h3>
-<p>${escapedHtml(locatedMessage(example))}</p>${why}
-<pre>${escapedHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
-<p class="dim">${escapedHtml(signature)}</p></section>`;
+      : `<pre>${escapeHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
+  return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapeHtml(example.id)}</h3>
+<p>${escapeHtml(locatedMessage(example))}</p>${why}
+<pre>${escapeHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
+<p class="dim">${escapeHtml(signature)}</p></section>`;
 }
 
-function goalTable({ counted, goalRuns }: Collected): string {
+function goalTable({ counted, goalRuns }: CampaignResults): string {
   const rows = counted.scenarios.flatMap(({ scenario, goals }) =>
     goals.map((goal) => goalRow(scenario, goal, goalRuns)),
   );
@@ -404,9 +415,9 @@ function goalTable({ counted, goalRuns }: Collected): string {
 }
 
 function goalRow(scenario: string, { goal, reached, of }: GoalTally, goalRuns: number): string {
-  const judged = goalRuns > 0 && of >= goalRuns;
-  const mark = reached > 0 ? 'good' : judged ? 'bad' : 'warn';
-  return `<tr><td>${escapedHtml(scenario)}</td><td>${escapedHtml(goal)}</td><td class="${mark}">${reached} of ${plural(of, 'run')}</td></tr>`;
+  const isChecked = goalRuns > 0 && of >= goalRuns;
+  const mark = reached > 0 ? 'good' : isChecked ? 'bad' : 'warn';
+  return `<tr><td>${escapeHtml(scenario)}</td><td>${escapeHtml(goal)}</td><td class="${mark}">${reached} of ${plural(of, 'run')}</td></tr>`;
 }
 
 function countTable(what: string, counts: Readonly<Record<string, number>>): string {
@@ -416,7 +427,7 @@ function countTable(what: string, counts: Readonly<Record<string, number>>): str
   const lines = rows.map(([name, count]) => {
     const percent = Math.round((count * 100) / most);
     const mark = count === 0 ? ' class="warn"' : '';
-    return `<tr><td>${escapedHtml(name)}</td><td${mark}>${grouped(count)}</td><td style="width: 60%"><span class="bar" style="width: ${percent}%"></span></td></tr>`;
+    return `<tr><td>${escapeHtml(name)}</td><td${mark}>${grouped(count)}</td><td style="width: 60%"><span class="bar" style="width: ${percent}%"></span></td></tr>`;
   });
   return `<table class="text"><tr><th>${what}</th><th>times</th><th></th></tr>\n${lines.join('\n')}\n</table>`;
 }

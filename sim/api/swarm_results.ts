@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, wr
 import { dirname, join } from 'node:path';
 import type { SwarmResult } from '../search/swarm.ts';
 import {
-  parsedResults,
+  parseResults,
   ResultsError,
   type ResultsFile,
   type RunLine,
@@ -15,17 +15,23 @@ import { readOpened } from './opened_file.ts';
 
 export const resultsExtension = '.jsonl';
 
-/** Reads a file of results. An unfinished last line is left out. Throws UsageError that names the file and the line. */
+/**
+ * Reads a file of results. An unfinished last line is left out. Throws UsageError that names the file and the
+ * line.
+ */
 export function readResults(path: string): ResultsFile {
   const text = readOpened(path, (bytes) => bytes.toString('utf8'));
   try {
-    return parsedResults(path, text);
+    return parseResults(path, text);
   } catch (error) {
     throw error instanceof ResultsError ? new UsageError(`${error.message}.`) : error;
   }
 }
 
-/** The files of results that a person names: one, or all below a folder. */
+/**
+ * Returns `path` if it is a file, or else all results files below that directory. Throws UsageError if there
+ * are none.
+ */
 export function resultsFiles(path: string): string[] {
   try {
     if (!statSync(path).isDirectory()) return [path];
@@ -44,7 +50,10 @@ export function resultsFiles(path: string): string[] {
   }
 }
 
-/** Appends to a file of results, whose folder is made. `wholeBytes`: what is behind them is cut off. */
+/**
+ * Appends to a results file, creating its directory if needed. It first truncates the file to `wholeBytes`,
+ * which removes an incomplete last line.
+ */
 export class ResultsWriter {
   private readonly path: string;
   private readonly file: number;

@@ -1,6 +1,6 @@
 /**
- * One run of a swarm, and the thread that makes it. Whatever a run does to its thread is a finding: it throws, it never ends, it kills the
- * thread. The thread is then started again.
+ * Executes a swarm's runs in worker threads. A run counts as failed if it throws, times out or kills its
+ * thread. A lost thread is restarted for the next run.
  */
 import type { Worker } from 'node:worker_threads';
 import { startThread } from '../../core/serve/config/package_root.ts';
@@ -21,41 +21,41 @@ import { createViolation, type Violation } from '../trace/violation.ts';
 import { layoutOf } from '../run/layout.ts';
 import { locate } from '../run/location.ts';
 
-export type RunAnswer =
+export type RunOutcome =
   | { readonly kind: 'result'; readonly result: SwarmResult }
-  /** The thread died of it, or had to be ended. */
+  /** The run killed its thread, or timed out. */
   | { readonly kind: 'lost'; readonly violation: Violation; readonly wallMs: number };
 
-/** Makes one run at a time. */
+/** Executes one run at a time. */
 export interface Runner {
-  run(run: SwarmRun): Promise<RunAnswer>;
-  /** Ends whatever goes on. */
+  run(run: SwarmRun): Promise<RunOutcome>;
+  /** Aborts the current run, if any. */
   stop(): Promise<void>;
 }
 
 const killed = 'run/thread-survives';
 
-/** A thread of its own; started again after a run that killed it. */
+/** A runner with its own worker thread, which it restarts if a run kills it. */
 export class ThreadRunner implements Runner {
   private readonly settings: WorkerSettings;
   private readonly runLimitMs: number;
   private worker: Worker | null = null;
 
-  /** `runLimitMs`: a run that takes longer than this in real time is ended, and counts as failed. */
+  /** A run that takes longer than `runLimitMs` of wall time is aborted and counts as failed. */
   constructor(settings: WorkerSettings, runLimitMs: number) {
     this.settings = settings;
     this.runLimitMs = runLimitMs;
   }
 
-  run(run: SwarmRun): Promise<RunAnswer> {
+  run(run: SwarmRun): Promise<RunOutcome> {
     const worker = (this.worker ??= startThread('swarm', { workerData: this.settings }));
     const startMs = performance.now();
     return new Promise((resolve) => {
-      const end = (answer: RunAnswer): void => {
+      const end = (outcome: RunOutcome): void => {
         stopWaiting();
-        // Only these: a Worker has listeners of its own.
+        // Remove only these listeners, because a Worker also has internal ones.
         worker.off('message', onMessage).off('error', onError).off('exit', onExit);
-        resolve(answer);
+        resolve(outcome);
       };
       const lose = (id: string, reason: StructuredMessage): void => {
         this.worker = null;
@@ -65,17 +65,17 @@ export class ThreadRunner implements Runner {
           wallMs: Math.round(performance.now() - startMs),
         });
       };
-      const stopWaiting = afterRunning(this.runLimitMs, () => {
+      const stopWaiting = setActiveTimeout(this.runLimitMs, () => {
         lose(
           'run/terminates',
-          msg('run/timed-out', 'it took longer than {seconds} s of real time', {
+          msg('run/timed-out', 'the run exceeded {seconds} s of wall time', {
             seconds: this.runLimitMs / 1000,
           }),
         );
         void worker.terminate();
       });
       const onMessage = (result: SwarmResult): void => end({ kind: 'result', result });
-      const onError = (error: Error): void => lose(killed, verbatim(sentenceOf(error)));
+      const onError = (error: Error): void => lose(killed, verbatim(describeError(error)));
       const onExit = (code: number): void =>
         lose(killed, msg('run/thread-exited', 'the thread ended with code {code}', { code }));
       worker.on('message', onMessage).on('error', onError).on('exit', onExit);
@@ -93,10 +93,10 @@ export class ThreadRunner implements Runner {
 const tickMs = 1000;
 
 /**
- * Calls `over` after so much real time in which this process could run: one that was stopped (Ctrl+Z, a machine asleep) is not slow.
- * Returns what ends the waiting. `now`: a clock in ms.
+ * Calls `over` after `ms` of wall time, not counting time during which the process was suspended (Ctrl+Z or
+ * system sleep). `now` is a clock in milliseconds. Returns a function that cancels the timer.
  */
-export function afterRunning(
+export function setActiveTimeout(
   ms: number,
   over: () => void,
   now = (): number => performance.now(),
@@ -106,7 +106,7 @@ export function afterRunning(
   let lastMs = now();
   const timer = setInterval(() => {
     const nowMs = now();
-    // A tick that comes much later than it was due comes after a stop.
+    // A very late tick means that the process was suspended, so count at most two intervals.
     leftMs -= Math.min(nowMs - lastMs, 2 * everyMs);
     lastMs = nowMs;
     if (leftMs > 0) return;
@@ -116,7 +116,7 @@ export function afterRunning(
   return () => clearInterval(timer);
 }
 
-/** What a campaign's runs have in common; goes to every worker. */
+/** The settings that all runs of a campaign share. They are sent to every worker. */
 export interface RunSettings {
   readonly members?: number;
   readonly clients?: number;
@@ -125,11 +125,13 @@ export interface RunSettings {
 }
 
 export interface WorkerSettings extends RunSettings {
-  /** Scenarios that are not of the catalogue: their names, their files as a person named them, and what to import. */
+  /**
+   * The scenarios that are not built in: the name, the path as the user wrote it, and the module to import.
+   */
   readonly files: readonly { readonly name: string; readonly path: string; readonly module: string }[];
 }
 
-/** Makes one run. Whatever it throws is a finding, too. `endedMs` is not known here. */
+/** Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. */
 export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
@@ -137,10 +139,10 @@ export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunS
   try {
     return resultOf(runScenario(request), run.canary, timing());
   } catch (error) {
-    const lines = error instanceof Error ? whereIn(error) : [];
+    const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.
     const place = error instanceof UsageError ? locate(error.stack) : {};
-    const broken = createViolation('run/no-exception', verbatim(sentenceOf(error)), 0, {
+    const broken = createViolation('run/no-exception', verbatim(describeError(error)), 0, {
       ...place,
       details: lines.map(verbatim),
     });
@@ -148,7 +150,7 @@ export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunS
   }
 }
 
-/** A canary runs as its scenario says, with its bug and nothing else, so that it is the same in all swarms. */
+/** A canary ignores the campaign's settings, so that it is the same run in every swarm. */
 function requestFor(
   { seed, canary: isCanary }: SwarmRun,
   scenario: CompleteScenario,
@@ -157,7 +159,7 @@ function requestFor(
   return isCanary ? { scenario, seed, bugs: [canary.bug] } : { scenario, seed, ...settings };
 }
 
-/** The sizes of a run that gave none back. */
+/** Returns the options of a run that did not finish, and so recorded none. */
 export function optionsFor(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): RunOptions {
   const request = requestFor(run, scenario, settings);
   return {
@@ -174,13 +176,13 @@ function originOf(frames: readonly string[]): string | undefined {
   return names.find((name) => !/^(?:assert|unreachable)/.test(name));
 }
 
-function sentenceOf(error: unknown): string {
+function describeError(error: unknown): string {
   if (error instanceof UsageError) return error.message;
   return error instanceof Error ? `${error.name}: ${error.message}` : `threw ${String(error)}`;
 }
 
 /** Function names without folders, which differ between machines. */
-function whereIn(error: Error): string[] {
+function stackFrames(error: Error): string[] {
   return (error.stack ?? '')
     .split('\n')
     .filter((line) => /^\s+at /.test(line))

@@ -1,4 +1,6 @@
-/** A swarm's thread: makes one run after another, as it is told. */
+/**
+ * The entry point of a swarm's worker thread. It executes each run that it receives, and posts the result.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { CompleteScenario } from '../run/scenario.ts';
 import type { SwarmRun } from '../search/swarm.ts';

@@ -58,8 +58,8 @@ const ownFolders = ['dist/', 'core/', 'sim/', 'scenarios/', 'cli/', 'bin/'].map(
 );
 
 /**
- * Turns what the scenario in `path` threw into a UsageError that starts with the user's line. A bug of detcd is
- * returned as it is, because its whole stack is needed.
+ * Turns what the scenario in `path` threw into a UsageError that starts with the user's line. A bug of detcd
+ * is returned as it is, because its whole stack is needed.
  */
 export function withUserLine(path: string, error: unknown): unknown {
   if (!(error instanceof Error))

@@ -1,10 +1,17 @@
-/** `detcd/vitest`: scenarios as tests of vitest. Only this file imports it, so that nobody else needs it installed. */
+/**
+ * `detcd/vitest`: runs scenarios as vitest tests. Only this file imports vitest, so it is an optional
+ * dependency.
+ */
 import { it } from 'vitest';
 import { type SimTest, simTestOf } from './sim_test.ts';
 
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
 
-/** Declares a test of vitest that runs seeds. */
+/**
+ * Declares a vitest test that runs a scenario with many seeds. See `SimTest` for its behaviour and errors.
+ *
+ * @example simTest('stays available', { machines: { etcd: etcd() }, seeds: 20 });
+ */
 export const simTest: SimTest = simTestOf('vitest', (name, timeout, body) =>
   it(name, { timeout }, ({ task }) => body(task.file.filepath)),
 );

@@ -1,60 +1,65 @@
 /**
- * Ends a command whose scenario has a callback that never returns. Such a thread hears no timer and no message, but it does hear the inspector:
- * this one has the main thread, and through it every other, call `lookForLoop` (scenario_file.ts) on top of whatever it is doing.
+ * Ends a command whose scenario has a callback that never returns. A blocked thread handles no timers or
+ * messages, but the inspector can still interrupt it. This thread uses the inspector to make the main thread
+ * and the workers call `lookForLoop` (scenario_file.ts) on top of their current stack.
  */
 import { writeSync } from 'node:fs';
 import { Session } from 'node:inspector';
 import { setTimeout } from 'node:timers/promises';
 
 const session = new Session();
-const lookEveryMs = 1000;
-const look = { expression: 'globalThis[Symbol.for("detcd: look for a loop")]?.()' };
+const pollIntervalMs = 1000;
+const probe = { expression: 'globalThis[Symbol.for("detcd: look for a loop")]?.()' };
 
 interface Evaluated {
   readonly result?: { readonly value?: unknown };
 }
 
-/** Resolves to what a thread says of its loop, when all have answered; null if none has one. The session is short: Node complains of one that is open at its exit. */
-function lookAround(): Promise<string | null> {
+/**
+ * Polls all threads. Resolves to a thread's error message if it is in an endless loop, or else to null. Each
+ * poll uses a new inspector session, because Node warns about a session that is open at exit.
+ */
+function pollThreads(): Promise<string | null> {
   return new Promise((resolve) => {
     let open = 1;
-    let sentence: string | null = null;
-    const heard = (evaluated: Evaluated | undefined): void => {
+    let report: string | null = null;
+    const onResponse = (evaluated: Evaluated | undefined): void => {
       const value = evaluated?.result?.value;
-      if (typeof value === 'string') sentence = value;
-      if (--open === 0) resolve(sentence);
+      if (typeof value === 'string') report = value;
+      if (--open === 0) resolve(report);
     };
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
       // Only these threads run scenarios.
       if (!/(?:swarm|shrink)_thread/.test(workerInfo.url)) return;
       open++;
-      const message = JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: look });
+      const message = JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: probe });
       session.post('NodeWorker.sendMessageToWorker', { sessionId, message });
     });
     session.on('NodeWorker.receivedMessageFromWorker', ({ params }) =>
-      heard((JSON.parse(params.message) as { result?: Evaluated }).result),
+      onResponse((JSON.parse(params.message) as { result?: Evaluated }).result),
     );
-    session.on('NodeWorker.detachedFromWorker', () => heard(undefined));
+    session.on('NodeWorker.detachedFromWorker', () => onResponse(undefined));
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
-    session.post('Runtime.evaluate', look, (_, evaluated) => heard(evaluated));
+    session.post('Runtime.evaluate', probe, (_, evaluated) => onResponse(evaluated));
   });
 }
 
-// The inspector's answers keep no thread alive.
-setInterval(() => undefined, lookEveryMs);
+// A pending inspector response does not keep this thread alive.
+setInterval(() => undefined, pollIntervalMs);
 
 let found: string | null = null;
-await setTimeout(lookEveryMs);
+await setTimeout(pollIntervalMs);
 while (found === null) {
   session.connectToMainThread();
-  found = await lookAround();
+  found = await pollThreads();
   session.removeAllListeners().disconnect();
-  // Also before the end: a thread that is ended during a look ends only the look, loops on, and the process waits for it for ever.
-  await setTimeout(lookEveryMs);
+  // Also wait after detecting a loop. Terminating a thread during a poll aborts only the poll, so the thread
+  // would keep looping and the process would never exit.
+  await setTimeout(pollIntervalMs);
 }
 writeSync(2, `${found}\n`);
 session.connectToMainThread();
-// Without its standard error Node can't add that it waits for a debugger, which it does not.
+// Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect".
 session.post('Runtime.evaluate', {
   expression: 'process.getBuiltinModule("fs").closeSync(2), process.exit(2)',
 });

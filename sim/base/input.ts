@@ -15,14 +15,14 @@ z.config({ jitless: true });
 
 export { UsageError };
 
-/** The first thing that is wrong with a value. */
+/** The first validation problem found in a value. */
 export interface InputProblem {
   readonly path: FieldPath;
   /** The path as it is written in code: `sometimes[0].goal`. */
   readonly field: string;
   readonly expected: string;
   readonly found: string;
-  /** All of it in one line. */
+  /** The field, the expectation and the actual value, formatted as one line. */
   readonly message: string;
 }
 
@@ -55,7 +55,7 @@ type Issue = z.core.$ZodIssue;
 function mainIssue(issues: readonly Issue[]): Issue {
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? (issues[0] as Issue);
   if (issue.code !== 'invalid_union' || issue.errors.length === 0) return issue;
-  // The user meant an alternative that has the right type, so that its issues are about its fields.
+  // The user probably meant the alternative with the right type, whose issues are about its fields.
   const alternatives = issue.errors.toSorted((a, b) => a.length - b.length).map(mainIssue);
   const meant = alternatives.find(({ path, code }) => path.length > 0 || code === 'unrecognized_keys');
   return meant === undefined ? issue : { ...meant, path: [...issue.path, ...meant.path] };
@@ -169,7 +169,10 @@ export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): z.ZodNu
   return z.int(expected).min(min, expected).max(max, expected);
 }
 
-/** An array from an untrusted file. Unlike `z.array` it stops at the first invalid item, which bounds its memory. */
+/**
+ * An array from an untrusted file. Unlike `z.array` it stops at the first invalid item, which bounds its
+ * memory.
+ */
 export function arrayOf(item: z.ZodType): z.ZodType {
   const upToFirstInvalid = (items: unknown[]): unknown[] =>
     items.slice(0, items.findIndex((each) => !item.safeParse(each).success) + 1);

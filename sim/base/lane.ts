@@ -1,4 +1,6 @@
-/** An endpoint of the network, and its row on the timeline. Lane 0 is the world: faults, violations, goals. */
+/**
+ * An endpoint of the network, and its row on the timeline. Lane 0 is the world: faults, violations, goals.
+ */
 export interface Lane {
   readonly id: number;
   /** A `member` is a machine with a role such as leader. A `client` runs the workload. */

@@ -1,13 +1,13 @@
 /**
- * Messages as data. A message has a stable id and typed fields, and its English text is rendered from them once.
- * Code compares ids and fields, and translations are keyed by id. Nothing parses or rewrites the text.
+ * Messages as data. A message has a stable id and typed fields, and its English text is rendered from them
+ * once. Code compares ids and fields, and translations are keyed by id. Nothing parses or rewrites the text.
  *
- *     msg('raft/two-leaders', '{first} and {second} both lead term {term}', { first: 'n1', second: 'n3', term: 4 })
+ *     msg('raft/two-leaders', '{first} and {second} lead term {term}', { first, second, term })
  *
- * The id and the template must be string literals, so that `npm run translations` can find them.
- * A numeric field whose name ends in `Ns` is a virtual time, and is rendered with a unit.
+ * The id and the template must be string literals, so that `npm run translations` can find them. A numeric
+ * field whose name ends in `Ns` is a virtual time, and is rendered with a unit.
  */
-import { momentText } from './moment_text.ts';
+import { formatVirtualTime } from './format_values.ts';
 
 /** A field's value. A nested message is a translatable phrase. A list is rendered with commas. */
 export type MessageField = string | number | boolean | null | StructuredMessage | readonly MessageField[];
@@ -28,7 +28,10 @@ type FieldNames<Template> = Template extends `${string}{${infer Name}}${infer Re
   ? Name | FieldNames<Rest>
   : never;
 
-/** Creates a message. The compiler requires a field for each `{name}` in the template. */
+/**
+ * Creates a message from a stable id, an English template and its fields. The compiler requires a field for
+ * each `{name}` in the template.
+ */
 export function msg<Template extends string>(
   messageId: string,
   template: Template,
@@ -53,7 +56,7 @@ export function renderField(
   value: MessageField,
   renderNested = (nested: StructuredMessage): string => nested.message,
 ): string {
-  if (typeof value === 'number' && name.endsWith('Ns')) return momentText(value);
+  if (typeof value === 'number' && name.endsWith('Ns')) return formatVirtualTime(value);
   if (typeof value !== 'object' || value === null) return String(value);
   if ('messageId' in value) return renderNested(value);
   return Object.values(value)

@@ -1,12 +1,15 @@
 /** Suggestions for misspelt names. */
 
-/** For whoever gave a name that there is not: the one that may have been meant, else `otherwise`. */
+/** Returns "Did you mean X?" if one of `names` is close to `given`, and `otherwise` if none is. */
 export function hintFor(given: string, names: readonly string[], otherwise: string): string {
   const near = nearName(given, names);
   return near === undefined ? otherwise : `Did you mean ${near}?`;
 }
 
-/** The name that a person may have meant: one that begins with the given text or has it in it, else one that differs in few letters. */
+/**
+ * Returns the name closest to `given`: one that starts with it, else one that contains it, else one within a
+ * small edit distance. Returns undefined if no name is close.
+ */
 export function nearName(given: string, names: readonly string[]): string | undefined {
   if (given === '') return undefined;
   const completions = names.filter((name) => name.startsWith(given));
@@ -16,12 +19,14 @@ export function nearName(given: string, names: readonly string[]): string | unde
     names.find((name) => name.includes(given));
   if (within !== undefined) return within;
   const most = Math.min(3, Math.floor(given.length / 3));
-  const near = names.map((name) => ({ name, changes: changesBetween(given, name) }));
+  const near = names.map((name) => ({ name, changes: editDistance(given, name) }));
   return near.filter(({ changes }) => changes <= most).sort((a, b) => a.changes - b.changes)[0]?.name;
 }
 
-/** How many letters must be put in, left out, replaced, or exchanged with their neighbour (the optimal string alignment distance). */
-function changesBetween(a: string, b: string): number {
+/**
+ * The optimal string alignment distance: insertions, deletions, substitutions and adjacent transpositions.
+ */
+function editDistance(a: string, b: string): number {
   let [beforeLast, last]: [number[], number[]] = [[], Array.from({ length: b.length + 1 }, (_, j) => j)];
   for (let i = 1; i <= a.length; i++) {
     const row = [i];

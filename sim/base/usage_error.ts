@@ -3,7 +3,9 @@
 /** The keys and indexes that lead to a field. */
 export type FieldPath = readonly PropertyKey[];
 
-/** Invalid input. The message names the field, the problem and the fix, and is shown without a stack trace. */
+/**
+ * Invalid input. The message names the field, the problem and the fix, and is shown without a stack trace.
+ */
 export class UsageError extends Error {
   override readonly name: string = 'UsageError';
   /** The invalid field. Empty if the error is not about one field. */

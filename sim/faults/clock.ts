@@ -1,26 +1,26 @@
 /**
- * Faults of machines' clocks. Drift and freezing concern monotonic time, by which all timers fall due, and the time of day; a step concerns
- * only the time of day. Monotonic time never goes back.
+ * Clock faults. Drift and freezing affect both monotonic time, which drives all timers, and wall-clock time.
+ * A step affects only wall-clock time. Monotonic time never goes backwards.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { clockStepNsMax, driftPpmMax } from '../world/time.ts';
-import { durationText, fault, flagOf, milliseconds, namesIn, smaller, type VerbHost } from './fault.ts';
+import { formatShortDuration, fault, faultLabel, formatMilliseconds, namesIn, smaller, type VerbHost } from './fault.ts';
 import { aMachine, checkArguments, type MachineRef, millisecondsBetween } from './fields.ts';
 
 const paceOf = (ppm: number): StructuredMessage =>
   ppm > 0 ? msg('fault/fast', 'fast') : msg('fault/slow', 'slow');
 
 const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-driftPpmMax, driftPpmMax) })({
-  does: "a member's clock runs too fast or too slow, up to 500,000 ppm",
+  does: "makes a machine's clock run fast or slow, by up to 500,000 ppm",
   permits: (world, action) => action.ppm !== world.machine(action.member).clock.driftPpm,
   apply: (world, action) => world.machine(action.member).clock.run({ driftPpm: action.ppm }),
   restoresMachine: ({ number, clock }) =>
     clock.driftPpm === 0 ? [] : [{ kind: 'clockDrift', member: number, ppm: 0 }],
   describe: (action, nameOf) =>
     action.ppm === 0
-      ? msg('fault/clock-true', 'the clock of {machine} runs as it should', {
+      ? msg('fault/clock-true', 'the clock of {machine} runs at normal speed', {
           machine: nameOf(action.member),
         })
       : msg('fault/clock-drift', 'the clock of {machine} runs {ppm} ppm too {pace}', {
@@ -31,11 +31,11 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   flag: (actions, nameOf) => {
     const [ppm, pace] = [Math.abs(actions[0].ppm), paceOf(actions[0].ppm)];
     if (ppm === 0)
-      return flagOf(
-        msg('fault/clock-true-flag', 'clock of {machines} runs true', { machines: namesIn(actions, nameOf) }),
-        msg('fault/clock-true-short', 'true clock'),
+      return faultLabel(
+        msg('fault/clock-true-flag', 'clock of {machines} runs at normal speed', { machines: namesIn(actions, nameOf) }),
+        msg('fault/clock-true-short', 'no drift'),
       );
-    return flagOf(
+    return faultLabel(
       msg('fault/clock-drift-flag', 'clock of {machines} runs {ppm} ppm {pace}', {
         machines: namesIn(actions, nameOf),
         ppm,
@@ -52,7 +52,10 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   shrink: (action) => smaller(action.ppm, 10).map((ppm) => ({ ...action, ppm })),
   line: (action) => `clockDrift(${action.member}, ${action.ppm})`,
   verbs: {
-    /** The member's clock runs too fast by so many parts per million, too slow if negative (up to 500,000 either way); 0 ends it. */
+    /**
+     * Makes the machine's clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The limit
+     * is 500,000 either way. 0 ends the drift.
+     */
     clockDrift(this: VerbHost, member: MachineRef, ppm: number): void {
       this.inject({ kind: 'clockDrift', member, ppm });
     },
@@ -67,27 +70,29 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
         msg('fault/menu-slow-clock', 'runs 10 % slow'),
         { kind: 'clockDrift', member, ppm: -100_000 },
       ],
-      ['right', msg('fault/menu-true-clock', 'runs as it should'), { kind: 'clockDrift', member, ppm: 0 }],
+      ['right', msg('fault/menu-true-clock', 'runs at normal speed'), { kind: 'clockDrift', member, ppm: 0 }],
     ];
   },
 });
 
 const clockFreeze = fault('clockFreeze', { member: aMachine })({
-  does: "a member's clock stands still, until `clockThaw`; its process goes on",
+  does: "freezes a machine's clock until `clockThaw`, while its process keeps running",
   permits: (world, action) => !world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: true }),
   describe: (action, nameOf) =>
-    msg('fault/clock-freeze', 'the clock of {machine} stands still', { machine: nameOf(action.member) }),
+    msg('fault/clock-freeze', 'freeze the clock of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(
-      msg('fault/clock-freeze-flag', 'clock of {machines} stands still', {
+    faultLabel(
+      msg('fault/clock-freeze-flag', 'clock of {machines} is frozen', {
         machines: namesIn(actions, nameOf),
       }),
       msg('fault/clock-freeze-short', 'freeze clock {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `freezeClock(${action.member})`,
   verbs: {
-    /** The member's clock stands still while its process goes on: no timer falls due, until `thawClock`. */
+    /**
+     * Freezes the machine's clock until `thawClock`. The process keeps running, but none of its timers fire.
+     */
     freezeClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockFreeze', member });
     },
@@ -95,20 +100,20 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
   menu(target) {
     if (target.kind !== 'member') return [];
     const { member } = target;
-    return [['freeze', msg('fault/menu-freeze', 'stands still'), { kind: 'clockFreeze', member }]];
+    return [['freeze', msg('fault/menu-freeze', 'freeze'), { kind: 'clockFreeze', member }]];
   },
 });
 
 const clockThaw = fault('clockThaw', { member: aMachine })({
-  does: 'the clock goes on where it was',
+  does: 'resumes a frozen clock from the time at which it froze',
   permits: (world, action) => world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: false }),
   restoresMachine: ({ number, clock }) => (clock.frozen ? [{ kind: 'clockThaw', member: number }] : []),
   describe: (action, nameOf) =>
-    msg('fault/clock-thaw', 'the clock of {machine} goes on', { machine: nameOf(action.member) }),
+    msg('fault/clock-thaw', 'thaw the clock of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(
-      msg('fault/clock-thaw-flag', 'clock of {machines} goes on', { machines: namesIn(actions, nameOf) }),
+    faultLabel(
+      msg('fault/clock-thaw-flag', 'clock of {machines} is thawed', { machines: namesIn(actions, nameOf) }),
       msg('fault/clock-thaw-short', 'thaw clock {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   repairs: () => true,
@@ -121,7 +126,7 @@ const clockThaw = fault('clockThaw', { member: aMachine })({
   menu(target) {
     if (target.kind !== 'member') return [];
     const { member } = target;
-    return [['thaw', msg('fault/menu-thaw', 'goes on'), { kind: 'clockThaw', member }]];
+    return [['thaw', msg('fault/menu-thaw', 'thaw'), { kind: 'clockThaw', member }]];
   },
 });
 
@@ -138,20 +143,20 @@ const clockStep = fault('clockStep', {
   member: aMachine,
   byNs: wholeNumber(-clockStepNsMax, clockStepNsMax),
 })({
-  does: "sets a member's time of day forward or back, up to 30 days at once",
+  does: "steps a machine's wall clock forward or back, by up to 30 days",
   permits: (_, action) => action.byNs !== 0,
   apply: (world, action) => world.machine(action.member).clock.step(action.byNs),
   restoresMachine: ({ number, clock }) =>
     clock.steppedNs === 0 ? [] : [{ kind: 'clockStep', member: number, byNs: -clock.steppedNs }],
   describe: (action, nameOf) =>
-    msg('fault/clock-step', 'set the time of day of {machine} {step}', {
+    msg('fault/clock-step', 'set the wall clock of {machine} {step}', {
       machine: nameOf(action.member),
-      step: describeStep(action.byNs, milliseconds),
+      step: describeStep(action.byNs, formatMilliseconds),
     }),
   flag: (actions, nameOf) => {
-    const step = describeStep(actions[0].byNs, durationText);
-    return flagOf(
-      msg('fault/clock-step-flag', 'time of day of {machines} is set {step}', {
+    const step = describeStep(actions[0].byNs, formatShortDuration);
+    return faultLabel(
+      msg('fault/clock-step-flag', 'wall clock of {machines} is set {step}', {
         machines: namesIn(actions, nameOf),
         step,
       }),
@@ -161,7 +166,10 @@ const clockStep = fault('clockStep', {
   shrink: (action) => smaller(action.byNs, 1000).map((byNs) => ({ ...action, byNs })),
   line: (action) => `clockStep(${action.member}, ${action.byNs / nsPerMs})`,
   verbs: {
-    /** Sets the member's time of day forward, or back if negative. Its monotonic time, and with it its timers, go on as they were. */
+    /**
+     * Steps the machine's wall clock forward by `ms`, or back if `ms` is negative. Monotonic time and timers
+     * are not affected.
+     */
     clockStep(this: VerbHost, member: MachineRef, ms: number): void {
       checkArguments('clockStep', { ms }, { ms: stepMs });
       this.inject({ kind: 'clockStep', member, byNs: Math.round(ms * nsPerMs) });

@@ -1,6 +1,6 @@
 /**
- * The nemesis of a scenario that has no script. Each seed enables a random subset of the faults (swarm testing),
- * and then repeats one round:
+ * The nemesis of a scenario that has no script. Each seed enables a random subset of the faults (swarm
+ * testing), and then repeats one round:
  *
  *     wait -> start one or two faults -> wait -> heal them
  *
@@ -38,7 +38,10 @@ export type FaultFamily = (typeof faultFamilies)[number];
 
 /** Options of the default nemesis. */
 export interface NemesisOptions {
-  /** What to inject, or `[]` for nothing. The default is everything, but no `fullDisk` on replicas that have roles. */
+  /**
+   * What to inject, or `[]` for nothing. The default is everything, but no `fullDisk` on replicas that have
+   * roles.
+   */
   readonly faults?: readonly FaultFamily[];
   /** The names of the machines and groups to target (default: all services). */
   readonly machines?: readonly string[];
@@ -49,12 +52,15 @@ export const nemesisOptionsSchema = z
   .strictObject({ faults: z.array(z.enum(faultFamilies)), machines: z.array(z.string()).min(1) })
   .partial();
 
-/** A fault and what heals it. */
+/** A fault that the default nemesis can start and later heal. */
 interface Disruption {
   readonly family: FaultFamily;
-  /** Whether it can target this machine (default true). */
+  /** Whether the fault can target this machine (default true). */
   readonly appliesTo?: (nemesis: Nemesis, machine: number, options: NemesisOptions) => boolean;
-  /** Returns the function that heals it. Besides `victim`, it may affect the other `targets`. */
+  /**
+   * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
+   * `targets`.
+   */
   readonly start: (nemesis: Nemesis, victim: number, targets: readonly number[]) => () => unknown;
 }
 
@@ -96,21 +102,26 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
   };
 }
 
-/** Whether it runs a program without roles. Next to replicas, that is usually the code under test. */
+/**
+ * Whether the machine runs a program without replica roles. Such a program is usually the code under test.
+ */
 function isApplication(nemesis: Nemesis, machine: number): boolean {
   return nemesis.lane(machine).kind === 'machine';
 }
 
-/** Prefers applications, and then leaders. */
+/** Picks the machine to target. Applications are preferred, then leaders. */
 function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
   const { random } = nemesis;
   const applications = targets.filter((each) => isApplication(nemesis, each));
   if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
-  const leaders = targets.filter((each) => nemesis.believesToLead(each));
+  const leaders = targets.filter((each) => nemesis.believesItLeads(each));
   return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
 }
 
-/** Restarts only what it stopped, so that a program that has finished does not run again. */
+/**
+ * Stops the running machines and returns a function that restarts only those, so that a program that had
+ * already finished does not run again.
+ */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill'): () => void {
   const running = machines.filter((each) => nemesis.isUp(each));
   for (const machine of running) nemesis[how](machine);
@@ -126,7 +137,7 @@ function separate(nemesis: Nemesis, machines: readonly number[]): () => void {
   return () => nemesis.heal();
 }
 
-/** The far ends of a machine's links. */
+/** Returns all other endpoints of the network. */
 function neighbours(nemesis: Nemesis, machine: number): number[] {
   return [...nemesis.machines(), ...nemesis.clientEndpoints].filter((each) => each !== machine);
 }
@@ -179,7 +190,7 @@ const disruptions: readonly Disruption[] = [
     appliesTo: hasLinks,
     start(nemesis, victim) {
       const senders = neighbours(nemesis, victim);
-      nemesis.cutOneWay(nemesis.some(nemesis.random.between(1, senders.length), senders), [victim]);
+      nemesis.partitionOneWay(nemesis.some(nemesis.random.between(1, senders.length), senders), [victim]);
       return () => nemesis.heal();
     },
   },
@@ -219,7 +230,7 @@ const disruptions: readonly Disruption[] = [
     family: 'clock',
     start(nemesis, victim, targets) {
       const { random } = nemesis;
-      // The drift stays until the recovery phase, because it needs time to add up.
+      // The drift lasts until the recovery phase, because it needs time to accumulate.
       for (const machine of groupAmong(nemesis, victim, targets))
         nemesis.clockDrift(machine, random.between(-50_000, 50_000));
       const stepMs = random.between(-10_000, 10_000);

@@ -1,4 +1,4 @@
-/** Faults that a user's service adds. */
+/** Lets a user's service define its own fault types. */
 import * as z from 'zod';
 import { checkInput, syncFunction } from '../base/input.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
@@ -7,23 +7,40 @@ import type { Fields, ValuesOf } from './fields.ts';
 
 /** The definition of a fault. `Context` is the `faultContext` of the service's instance. */
 export interface FaultDefinition<Kind extends string, Of extends Fields, Context> {
-  /** Its name in the fault schedule. It must differ from all other faults of a scenario. */
+  /** The fault's name in the fault schedule. It must be unique among the faults of a scenario. */
   readonly kind: Kind;
-  /** See `field`. If several groups have the fault, it goes to the one whose machine it names, or to the first. */
+  /**
+   * The fault's parameters (see `field`). If several groups have this fault type, a fault goes to the group
+   * whose machine it names, or else to the first group.
+   */
   readonly fields: Of;
-  /** Injects it. A replay calls this too, so anything random belongs in the fields. `cause` is its trace event. */
+  /**
+   * Injects the fault. A replay calls this too, so every random choice must be stored in the fields. `cause`
+   * is the fault's trace event.
+   */
   readonly apply: (context: Context, values: ValuesOf<Of>, cause: number) => void;
-  /** One line for reports and the timeline. */
+  /** Returns a one-line description for reports and the timeline. */
   readonly describe: (values: ValuesOf<Of>, nameOf: NameOf) => string | StructuredMessage;
-  /** Strictly simpler values for the shrinker to try, the simplest first (default: it only removes the fault). */
+  /**
+   * Returns strictly simpler values for the shrinker to try, simplest first. By default the shrinker only
+   * tries to remove the fault.
+   */
   readonly shrink?: (values: ValuesOf<Of>) => readonly NoInfer<ValuesOf<Of>>[];
-  /** For a lasting fault: the values that end it wherever it is active. The recovery phase applies them. */
+  /**
+   * For a lasting fault: returns the values that end it wherever it is active. The recovery phase applies
+   * them.
+   */
   readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];
-  /** Lets the default nemesis inject it. Returns null if it makes no sense now. */
+  /**
+   * Draws random values, so that the default nemesis can inject the fault. Returns null if the fault does not
+   * apply right now.
+   */
   readonly draw?: (context: Context, options: DrawOptions) => NoInfer<ValuesOf<Of>> | null;
 }
 
-/** A fault for a service's `faults` and for `nemesis.inject`. */
+/**
+ * A fault type returned by `defineFault`. List it in a service's `faults` and pass it to `nemesis.inject`.
+ */
 export interface CustomFault<Kind extends string = string, Of extends Fields = Fields> extends AnyFaultType {
   readonly kind: Kind;
   readonly fields: Of;
@@ -50,8 +67,8 @@ const definitionSchema = z.strictObject({
 });
 
 /**
- * Defines a fault that is validated, recorded, replayed, shrunk and shown like the generic ones. Throws UsageError
- * for an invalid definition.
+ * Defines a fault that is validated, recorded, replayed, shrunk and shown like the generic ones. Throws
+ * UsageError for an invalid definition.
  *
  * @example
  * const evict = defineFault({
@@ -61,8 +78,8 @@ const definitionSchema = z.strictObject({
  *   describe: ({ machine }, nameOf) => `evict the cache of ${nameOf(machine)}`,
  *   draw: (_, { machine }) => ({ machine }),
  * });
- * // The service has `faults: [evict]`, and its instance has `faultContext: caches`.
- * nemesis.inject(evict, { machine: 'cache-2' });
+ * // The service has `faults: [evict]`, and its instance has `faultContext: caches`. nemesis.inject(evict, {
+ * machine: 'cache-2' });
  */
 export function defineFault<const Kind extends string, Of extends Fields, Context>(
   definition: FaultDefinition<Kind, Of, Context>,

@@ -1,6 +1,7 @@
 /**
- * Faults of disks, as a nemesis does them. What each does to a member's copy of the log, and how much of that a run may have, is the fault
- * model (sim/world/disk/faults.ts): every record here says what it `harms`, and the atlas lets it through or not.
+ * The disk faults that a nemesis can inject. Each fault type declares its damage in `harms`, and the fault
+ * atlas allows or vetoes it. sim/world/disk/faults.ts has the fault model: what each fault does to a member's
+ * log, and how much damage a run may have.
  */
 import * as z from 'zod';
 import { nsPerMs, sectorBytes } from '../../core/limits.ts';
@@ -18,13 +19,13 @@ import type { RandomStream } from '../world/random.ts';
 import {
   type DiskPolicy,
   type DiskView,
-  durationText,
+  formatShortDuration,
   fault,
-  flagOf,
+  faultLabel,
   type Machine,
-  milliseconds,
+  formatMilliseconds,
   namesIn,
-  percent,
+  formatPercent,
   type VerbHost,
   withoutOne,
 } from './fault.ts';
@@ -39,12 +40,15 @@ import {
   type Reference,
 } from './fields.ts';
 
-/** A service notices corruption where it has checksums. Elsewhere it continues with a wrong state. */
-function rotOf(place: string, policy: DiskPolicy): DamageKind {
+/**
+ * Classifies corruption at `place`. A service detects it in files with checksums (`bitRot`). Elsewhere the
+ * service continues with a wrong state (`stateRot`).
+ */
+function corruptionKind(place: string, policy: DiskPolicy): DamageKind {
   return policy.hasChecksums?.(place) === true ? 'bitRot' : 'stateRot';
 }
 
-/** As a disk names it; any other spelling would hold no file. */
+/** A relative, normalized folder path. Any other spelling would match no file on the disk. */
 const aFolder = z.custom<string>(
   (value) => typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part)),
   'a folder such as "data/log"',
@@ -64,7 +68,7 @@ const disk = fault('disk', {
   lyingSync: z.boolean(),
   under: aFolder.optional(),
 })({
-  does: "sets a member's fsync latency (minimum plus exponential), with `under` only for that folder; with `lyingSync` its fsync also lies, until `diskFaults` ends that",
+  does: "sets a machine's fsync latency (a minimum plus an exponential part). `under` limits it to one folder. With `lyingSync`, fsync also reports success without persisting, until `diskFaults` turns that off",
   harms: (_, action) => (action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null),
   apply: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
@@ -80,24 +84,24 @@ const disk = fault('disk', {
   },
   describe: (action, nameOf) => {
     const place = nameOf(action.member) + (action.under === undefined ? '' : ` (${action.under})`);
-    const latency = msg('fault/sync-latency', 'fsync of {place} takes from {min}, on average {mean}', {
+    const latency = msg('fault/sync-latency', 'fsync on {place} takes at least {min}, on average {mean}', {
       place,
-      min: milliseconds(action.syncMinNs),
-      mean: milliseconds(action.syncMinNs + action.syncMeanNs),
+      min: formatMilliseconds(action.syncMinNs),
+      mean: formatMilliseconds(action.syncMinNs + action.syncMeanNs),
     });
-    return action.lyingSync ? msg('fault/sync-latency-lying', '{latency}, and lies', { latency }) : latency;
+    return action.lyingSync ? msg('fault/sync-latency-lying', '{latency}, and persists nothing', { latency }) : latency;
   },
   flag: (actions, nameOf) => {
     const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
     if (lyingSync)
-      return flagOf(
+      return faultLabel(
         msg('fault/lying-disks-flag', 'disks of {machines} lie about fsync', {
           machines: namesIn(actions, nameOf),
         }),
         msg('fault/lying-disks-short', 'lying disks'),
       );
-    const time = durationText(syncMinNs + syncMeanNs);
-    return flagOf(
+    const time = formatShortDuration(syncMinNs + syncMeanNs);
+    return faultLabel(
       msg('fault/sync-latency-flag', 'fsync takes {time} on {machines}', {
         time,
         machines: namesIn(actions, nameOf),
@@ -122,7 +126,10 @@ const disk = fault('disk', {
     return action.lyingSync ? null : `slowDisk(${action.member}, ${change})`;
   },
   verbs: {
-    /** Changes a member's fsync latency in ms from now on; with `under` that of the files in this folder, and the others' is as usual. */
+    /**
+     * Sets a machine's fsync latency, in ms. With `under`, only files in that folder are affected, and all
+     * other files get the default latency.
+     */
     slowDisk(
       this: VerbHost,
       member: MachineRef,
@@ -153,19 +160,19 @@ const disk = fault('disk', {
     return [
       ['slow-20', msg('fault/menu-slow-sync', 'fsync takes 20 ms'), sync(20)],
       ['slow-200', msg('fault/menu-very-slow-sync', 'fsync takes 200 ms'), sync(200)],
-      ['disk-usual', msg('fault/menu-usual-sync', 'fsync as usual (2 ms)'), sync(2)],
+      ['disk-usual', msg('fault/menu-usual-sync', 'default fsync latency (2 ms)'), sync(2)],
       [
         'lying',
-        msg('fault/menu-lying-sync', 'fsync lies: it says done and keeps nothing safe'),
+        msg('fault/menu-lying-sync', 'fsync lies: it reports success but persists nothing'),
         sync(2, true),
       ],
     ];
   },
 });
 
-// --- switches
+// --- disk fault settings
 
-const switches: z.ZodType<DiskFaultSettings> = z.strictObject(
+const settingsSchema: z.ZodType<DiskFaultSettings> = z.strictObject(
   Object.fromEntries(
     Object.entries(noDiskFaults()).map(([name, off]) => {
       const schema =
@@ -177,8 +184,8 @@ const switches: z.ZodType<DiskFaultSettings> = z.strictObject(
 
 const byteLimit = z.union([z.number().min(0), z.literal(Infinity)]);
 
-/** As a script writes them. A limit of Infinity is off, and is not recorded. */
-const switchesChange = z
+/** Validates the settings as a script writes them. A limit of Infinity means off and is not recorded. */
+const settingsInputSchema = z
   .strictObject(
     Object.fromEntries(
       Object.entries(noDiskFaults()).map(([name, off]) => {
@@ -189,7 +196,7 @@ const switchesChange = z
   )
   .partial();
 
-/** What these settings do, as the atlas names it. */
+/** Returns the kinds of damage that these settings cause, in the fault atlas's terms. */
 function kindsOf(faults: DiskFaultSettings, policy: DiskPolicy): DamageKind[] {
   const kinds: DamageKind[] = [];
   const set = { ...noDiskFaults(), ...faults };
@@ -204,12 +211,12 @@ function kindsOf(faults: DiskFaultSettings, policy: DiskPolicy): DamageKind[] {
   if (set.staleReadPer10k > 0) kinds.push('staleRead');
   if (set.bitRotPer10k > 0) kinds.push('bitRot');
   const media = set.misdirectPer10k > 0 || set.staleReadPer10k > 0 || set.bitRotPer10k > 0;
-  if (media && rotOf(set.mediaUnder, policy) === 'stateRot') kinds.push('stateRot');
+  if (media && corruptionKind(set.mediaUnder, policy) === 'stateRot') kinds.push('stateRot');
   if (set.bytesPerSecond !== Infinity) kinds.push('slow');
   return kinds;
 }
 
-function switchFlags(faults: DiskFaultSettings): StructuredMessage[] {
+function describeSettings(faults: DiskFaultSettings): StructuredMessage[] {
   const { fullAtBytes, writeErrorPer10k, misdirectPer10k, staleReadPer10k, bitRotPer10k, bytesPerSecond } =
     faults;
   return [
@@ -220,28 +227,28 @@ function switchFlags(faults: DiskFaultSettings): StructuredMessage[] {
     faults.lostDirectorySync === true && msg('fault/lost-directory-sync', 'directory syncs are lost'),
     faults.lostRename === true && msg('fault/lost-rename', 'renames are lost'),
     writeErrorPer10k !== undefined &&
-      msg('fault/write-errors', '{share} of writes fail', { share: percent(writeErrorPer10k) }),
+      msg('fault/write-errors', '{share} of writes fail', { share: formatPercent(writeErrorPer10k) }),
     misdirectPer10k !== undefined &&
-      msg('fault/misdirected-syncs', '{share} of syncs misdirected', { share: percent(misdirectPer10k) }),
+      msg('fault/misdirected-syncs', '{share} of syncs misdirected', { share: formatPercent(misdirectPer10k) }),
     staleReadPer10k !== undefined &&
-      msg('fault/stale-reads', '{share} of reads stale', { share: percent(staleReadPer10k) }),
+      msg('fault/stale-reads', '{share} of reads stale', { share: formatPercent(staleReadPer10k) }),
     bitRotPer10k !== undefined &&
-      msg('fault/rot-per-sync', '{share} bit rot per sync', { share: percent(bitRotPer10k) }),
+      msg('fault/rot-per-sync', '{share} bit rot per sync', { share: formatPercent(bitRotPer10k) }),
     bytesPerSecond !== undefined &&
       msg('fault/bandwidth', '{bytesPerSecond} bytes per second', { bytesPerSecond }),
   ].filter((each) => each !== false);
 }
 
-/** Sets all switches; returns false if the atlas forbids it. */
-function setSwitches(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
-  const chances = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
-  const media = chances.some((chance) => (chance ?? 0) > 0);
+/** Replaces all of a disk's fault settings. Returns false if the fault atlas vetoes the change. */
+function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
+  const probabilities = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
+  const media = probabilities.some((probability) => (probability ?? 0) > 0);
   const where = media ? { mediaUnder: nemesis.mediaFolder(member), ...faults } : faults;
   return nemesis.inject({ kind: 'diskFaults', member, faults: faultSettings(where) });
 }
 
-const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
-  does: "sets all switches of a member's disk at once: what is left out is off, so `{}` ends them all",
+const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchema })({
+  does: "replaces all fault settings of a machine's disk. Omitted settings are turned off, so `{}` clears them all",
   harms: (world, action) => ({
     kinds: kindsOf(action.faults, world.diskPolicy(action.member)),
     members: [action.member],
@@ -264,15 +271,15 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
         });
   },
   flag: (actions, nameOf) => {
-    const settings = switchFlags(actions[0].faults);
+    const settings = describeSettings(actions[0].faults);
     if (settings.length === 0)
-      return flagOf(
-        msg('fault/disk-good-flag', 'disk of {machines} is good again', {
+      return faultLabel(
+        msg('fault/disk-good-flag', 'disk of {machines} is healthy again', {
           machines: namesIn(actions, nameOf),
         }),
-        msg('fault/disk-good-short', 'good disk'),
+        msg('fault/disk-good-short', 'healthy disk'),
       );
-    return flagOf(
+    return faultLabel(
       msg('fault/disk-faults-flag', 'disk of {machines}: {settings}', {
         machines: namesIn(actions, nameOf),
         settings,
@@ -285,20 +292,22 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
   line: (action, literal) => `diskFaults(${action.member}, ${literal(action.faults)})`,
   verbs: {
     /**
-     * Sets all switches of a member's disk (see `DiskFaults`): what is left out is off, so `{}` ends all. False if the atlas forbids it.
-     * Bits flip, sectors are misdirected and reads are stale only in the service's `mediaFolder`, unless
-     * `mediaUnder` says where.
+     * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
+     * `{}` clears them all. Returns false if the fault atlas vetoes the change.
+     *
+     * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless
+     * `mediaUnder` names another folder.
      */
     diskFaults(this: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
-      checkInput(switchesChange, faults, 'diskFaults');
-      return setSwitches(this, member, faults);
+      checkInput(settingsInputSchema, faults, 'diskFaults');
+      return setDiskFaults(this, member, faults);
     },
 
-    /** Lets a disk have only so many bytes more than it has now. Its other faults stay. */
+    /** Limits a disk to its current usage plus `spareBytes`. The disk's other faults stay active. */
     fillDisk(this: VerbHost, member: MachineRef, spareBytes = 0): boolean {
       checkArguments('fillDisk', { spareBytes }, { spareBytes: z.int() });
       const { faults, usedSpaceBytes } = this.disk(member);
-      return setSwitches(this, member, { ...faults, fullAtBytes: usedSpaceBytes + spareBytes });
+      return setDiskFaults(this, member, { ...faults, fullAtBytes: usedSpaceBytes + spareBytes });
     },
   },
 });
@@ -306,20 +315,20 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
 // --- stalls
 
 const diskStall = fault('diskStall', { member: aMachine })({
-  does: 'no sync completes, and no process starts, until the release',
+  does: 'stalls a disk until `diskRelease`: no sync completes and no process can start',
   permits: (world, action) => !world.machine(action.member).disk.stalled,
   harms: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
   apply: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
   describe: (action, nameOf) =>
-    msg('fault/disk-stall', 'disk of {machine} stands still', { machine: nameOf(action.member) }),
+    msg('fault/disk-stall', 'stall the disk of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(
-      msg('fault/disk-stall-flag', 'disk of {machines} stands still', { machines: namesIn(actions, nameOf) }),
+    faultLabel(
+      msg('fault/disk-stall-flag', 'disk of {machines} is stalled', { machines: namesIn(actions, nameOf) }),
       msg('fault/disk-stall-short', 'stall {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `stallDisk(${action.member})`,
   verbs: {
-    /** From now on no sync of the member completes, until `releaseDisk`. */
+    /** Stalls the machine's disk: no sync completes until `releaseDisk`. */
     stallDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskStall', member });
     },
@@ -332,7 +341,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
 });
 
 const diskRelease = fault('diskRelease', { member: aMachine })({
-  does: 'a stall ends: all that waited is done in its order',
+  does: 'ends a stall: the pending syncs complete in order',
   permits: (world, action) => world.machine(action.member).disk.stalled,
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {
@@ -342,10 +351,10 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
   restoresMachine: ({ number, disk: { stalled } }) =>
     stalled ? [{ kind: 'diskRelease', member: number }] : [],
   describe: (action, nameOf) =>
-    msg('fault/disk-release', 'disk of {machine} goes on', { machine: nameOf(action.member) }),
+    msg('fault/disk-release', 'release the disk of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(
-      msg('fault/disk-release-flag', 'disk of {machines} goes on', { machines: namesIn(actions, nameOf) }),
+    faultLabel(
+      msg('fault/disk-release-flag', 'disk of {machines} is released', { machines: namesIn(actions, nameOf) }),
       msg('fault/disk-release-short', 'release {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   repairs: () => true,
@@ -364,21 +373,24 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
 
 // --- bit rot
 
-/** Where bits are to flip, and how many. */
-export interface RotPlace {
-  /** A file, or else `under` a folder: by default the service's `mediaFolder`, '' for anywhere. */
+/** The options of `rotDisk`: where to flip bits, and how many. */
+export interface BitRotOptions {
+  /**
+   * The file to corrupt. If omitted, a file below the folder `under` is chosen. `under` defaults to the
+   * service's `mediaFolder`, and '' means anywhere.
+   */
   readonly file?: string;
   readonly under?: string;
-  /** All in one sector; 1 unless told. */
+  /** How many bits to flip, all in one sector (default 1). */
   readonly bits?: number;
 }
 
 const rotPlace = z.strictObject({ file: z.string(), under: z.string(), bits: wholeNumber(1) }).partial();
 
-/** Draws a sector, each with the same chance, and different bits in it; null if there is none. */
+/** Picks a sector uniformly at random, and distinct bits in it. Returns null if no file matches. */
 export function drawBits(
   files: ReturnType<DiskView['durableFiles']>,
-  { file, under = '', bits = 1 }: RotPlace,
+  { file, under = '', bits = 1 }: BitRotOptions,
   random: RandomStream,
 ): { readonly file: string; readonly bits: readonly number[] } | null {
   const possible = files.filter(({ path }) => (file === undefined ? isUnder(path, under) : path === file));
@@ -403,14 +415,14 @@ export function drawBits(
 const bitList: z.ZodType<readonly number[]> = z.array(wholeNumber(0));
 
 const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bitList })({
-  does: 'flips the given bits of what is durable of a file (bit 0 is the lowest of byte 0). A story may let the place be drawn; the list has the place, not the draw',
+  does: "flips the given bits in a file's durable contents (bit 0 is the lowest bit of byte 0). If a script picks the bits at random, the fault schedule records the bits that were picked",
   permits(world, action) {
     const files = world.machine(action.member).disk.durableFiles();
     const bytes = files.find(({ path }) => path === action.file)?.bytes ?? 0;
     return action.bits.some((bit) => bit < bytes * 8);
   },
   harms: (world, action) => ({
-    kinds: [rotOf(action.file, world.diskPolicy(action.member))],
+    kinds: [corruptionKind(action.file, world.diskPolicy(action.member))],
     members: [action.member],
   }),
   apply: (world, action, cause) =>
@@ -433,7 +445,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   },
   flag: (actions, nameOf) => {
     const [{ bits, file }] = actions;
-    return flagOf(
+    return faultLabel(
       bits.length === 1
         ? msg('fault/flip-bit-flag', 'a bit of {file} flips on {machines}', {
             file,
@@ -449,8 +461,11 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   },
   shrink: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
   verbs: {
-    /** Flips bits in one sector of what is durable: of a file, or of any in a folder. False if there is none, or the atlas forbids it. */
-    rotDisk(this: VerbHost, member: MachineRef, place: RotPlace = {}): boolean {
+    /**
+     * Flips bits in one durable sector of a file, or of any file in a folder. Returns false if there is no
+     * such sector or the fault atlas vetoes the fault.
+     */
+    rotDisk(this: VerbHost, member: MachineRef, place: BitRotOptions = {}): boolean {
       checkInput(rotPlace, place, 'rotDisk');
       const drawn = drawBits(
         this.disk(member).durableFiles(),
@@ -462,10 +477,10 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   },
 });
 
-// --- other disks in their places
+// --- swapped and wiped disks
 
-/** A process that stopped by itself leaves a machine that runs, and a page cache. */
-function switchOff(nemesis: VerbHost, member: MachineRef): void {
+/** Powers off a machine whose process has exited but whose page cache still holds unsynced writes. */
+function powerOff(nemesis: VerbHost, member: MachineRef): void {
   if (!nemesis.isUp(member) && nemesis.disk(member).hasUnsynced()) {
     nemesis.inject({ kind: 'crash', member, mode: 'drop' });
   }
@@ -481,9 +496,9 @@ const pair: Reference<readonly [number, number], MachineList> = {
 };
 
 const diskSwap = fault('diskSwap', { members: pair })({
-  does: "puts the disks of two members that are down into each other's machines; once more puts them back",
+  does: 'swaps the disks of two machines that are down. A second swap puts them back',
   permits: (world, { members: [one, two] }) =>
-    one !== two && [one, two].every((each) => isQuiet(world.machine(each))),
+    one !== two && [one, two].every((each) => isDownAndSynced(world.machine(each))),
   harms: (world, { members }) =>
     world.diskPolicy(members[0]).areSwapped?.(...members) === true ? null : { kinds: ['swap'], members },
   apply: (world, { members: [one, two] }, cause) => {
@@ -497,8 +512,8 @@ const diskSwap = fault('diskSwap', { members: pair })({
       two: nameOf(members[1]),
     }),
   flag: ([{ members }], nameOf) =>
-    flagOf(
-      msg('fault/disk-swap-flag', 'disks of {one} and {two} change places', {
+    faultLabel(
+      msg('fault/disk-swap-flag', 'disks of {one} and {two} are swapped', {
         one: nameOf(members[0]),
         two: nameOf(members[1]),
       }),
@@ -506,22 +521,25 @@ const diskSwap = fault('diskSwap', { members: pair })({
     ),
   line: (action) => `swapDisks(${action.members.join(', ')})`,
   verbs: {
-    /** Puts the disks of two members that are down into each other's machines. False if one runs, or the atlas forbids it. */
+    /**
+     * Swaps the disks of two machines that are down. Returns false if either is running or the fault atlas
+     * vetoes the fault.
+     */
     swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
-      for (const each of [one, two]) switchOff(this, each);
+      for (const each of [one, two]) powerOff(this, each);
       return this.inject({ kind: 'diskSwap', members: [one, two] });
     },
   },
 });
 
-/** Down, and nothing of its own is on its way to the platter. */
-function isQuiet({ isUp, booting, disk: own }: Machine): boolean {
+/** Whether the machine is down and has no unsynced writes. */
+function isDownAndSynced({ isUp, booting, disk: own }: Machine): boolean {
   return !isUp && !booting && !own.hasUnsynced();
 }
 
 const diskWipe = fault('diskWipe', { member: aMachine })({
-  does: 'gives a member that is down an empty disk',
-  permits: (world, action) => isQuiet(world.machine(action.member)),
+  does: 'replaces the disk of a machine that is down with an empty one',
+  permits: (world, action) => isDownAndSynced(world.machine(action.member)),
   harms: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {
@@ -531,7 +549,7 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
   describe: (action, nameOf) =>
     msg('fault/disk-wipe', 'wipe the disk of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(
+    faultLabel(
       msg('fault/disk-wipe-flag', 'disk of {machines} is replaced by an empty one', {
         machines: namesIn(actions, nameOf),
       }),
@@ -539,9 +557,12 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
     ),
   line: (action) => `wipeDisk(${action.member})`,
   verbs: {
-    /** Gives a member that is down an empty disk. False if it runs, or the atlas forbids it. */
+    /**
+     * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running
+     * or the fault atlas vetoes the fault.
+     */
     wipeDisk(this: VerbHost, member: MachineRef): boolean {
-      switchOff(this, member);
+      powerOff(this, member);
       return this.inject({ kind: 'diskWipe', member });
     },
   },

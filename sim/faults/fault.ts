@@ -1,5 +1,5 @@
 /**
- * A fault is one record, which everything that deals with the fault reads:
+ * Each fault type is defined by one record, which all code that handles the fault reads:
  *
  *     fields                     its type and its validation
  *     permits, harms, apply      its effect
@@ -9,8 +9,8 @@
  *     verbs, menu, draw          how a script, the viewer and the default nemesis inject it
  *     does                       its row in docs/reference/faults.md
  *
- * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The viewer
- * loads the records too, so they import none of the machinery that they act on.
+ * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The
+ * viewer loads the records too, so they must not import the simulator code that they act on.
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { StructuredMessage } from '../base/message.ts';
@@ -20,65 +20,79 @@ import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
 
-/** A fault's record. */
+/** The record that defines a fault type. */
 export interface FaultType<Kind extends string, Of extends Fields, Verbs, Context> extends FaultRules<
   ActionOf<Kind, Of>,
   Verbs,
   Context
 > {
   readonly kind: Kind;
-  /** Beside `kind`, and `atNs` in a list. */
+  /** The fault's parameters. An action also has `kind`, and an entry of a fault schedule also has `atNs`. */
   readonly fields: Of;
 }
 
-/** Everything about a fault but its name and fields. Methods that are left out have nothing to say. */
+/** The behaviour of a fault type: everything except its name and fields. */
 export interface FaultRules<Action, Verbs, Context> {
-  /** What it does, for docs/reference/faults.md. */
+  /** The fault's description in docs/reference/faults.md. */
   readonly does?: string;
-  /** Whether it makes sense now. A question: it changes nothing. */
+  /** Whether the fault applies in the current state. Must have no side effects. */
   permits?(world: Context, action: Action): boolean;
-  /** What it does to members' copies of the log. The atlas is asked, and the fault is done only if it lets that through. */
+  /**
+   * Returns the damage to members' copies of the log. The fault is injected only if the fault atlas allows
+   * that damage.
+   */
   harms?(world: Context, action: Action): Harm | null;
-  /** Does it. `cause` is the trace's row that says so. */
+  /** Injects the fault. `cause` is the trace event that records it. */
   apply(world: Context, action: Action, cause: number): void;
-  /** It says something and does nothing: a story's words, which have rows of their own in the trace. */
+  /**
+   * Set if the action only annotates the run, such as a script's note. It has no effect, and its own kind of
+   * trace event.
+   */
   readonly isAnnotation?: true;
-  /** It asks for something and breaks nothing, so it is drawn as a note. */
+  /** Set if the action sends a request and breaks nothing. The viewer draws it as a note. */
   readonly isRequest?: true;
-  /** What of this kind puts right the links and clients, or a machine, when a run ends. */
+  /**
+   * Returns the actions of this kind that heal the links and clients in the recovery phase. `restoresMachine`
+   * does the same for one machine.
+   */
   restores?(world: Context): readonly Action[];
   restoresMachine?(machine: Machine): readonly Action[];
-  /** What it does, as one would say it: `crash n2, unsynced writes are lost`. */
+  /** Describes the action for reports: `crash n2, unsynced writes are lost`. */
   describe(action: Action, nameOf: NameOf): StructuredMessage;
-  /** On the timeline. These are all of the kind at one moment, at least one. */
-  flag?(actions: readonly [Action, ...Action[]], nameOf: NameOf): FlagWords;
-  /** It ends a trouble (always, or if its fields say so), so it is drawn as a repair. */
+  /** Returns the timeline label for all actions of this kind that happen at the same time. */
+  flag?(actions: readonly [Action, ...Action[]], nameOf: NameOf): FaultLabel;
+  /** Whether the action ends a fault. The viewer draws it as a repair. */
   repairs?(action: Action): boolean;
-  /** Simpler forms, the simplest first. None of them has a simpler form that is the action again. */
+  /**
+   * Returns shrink candidates, simplest first. Shrinking must terminate: no candidate may lead back to
+   * `action`.
+   */
   shrink?(action: Action): readonly Action[];
-  /** As a story says it: `crash(2, 'drop')`; null: a story has no words for it. */
+  /**
+   * Formats the action as a nemesis call, such as `crash(2, 'drop')`. Returns null if no method expresses it.
+   */
   line?(action: Action, literal: (value: unknown) => string): string | null;
-  /** Draws one for the default nemesis. Null if none makes sense now. */
+  /** Draws a random action for the default nemesis. Returns null if none applies right now. */
   draw?(world: Context, options: DrawOptions): Action | null;
-  /** Methods that every story has. */
+  /** The methods that this fault type adds to the nemesis. */
   readonly verbs?: Verbs;
-  /** What a person can do to a target with it, in the page. */
-  menu?(target: Target): readonly MenuEntry<Action>[];
+  /** Returns the entries that the viewer's fault menu offers for a target. */
+  menu?(target: MenuTarget): readonly MenuEntry<Action>[];
 }
 
-/** What a fault is drawn from. */
+/** The inputs of `draw`. */
 export interface DrawOptions {
   readonly random: RandomStream;
   /** The machine of the fault's service that the nemesis has chosen. */
   readonly machine: number;
 }
 
-/** An application of a fault of any kind. */
+/** A fault of any kind with its parameters, without its time. */
 export interface AnyAction {
   readonly kind: string;
 }
 
-/** A fault of any kind. Its methods must only be given actions of that kind. */
+/** A fault type of any kind. Its methods must only be given actions of that kind. */
 export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
   readonly kind: string;
   readonly fields: Fields;
@@ -92,17 +106,19 @@ export function faultFor<Context>() {
     ): FaultType<Kind, Of, Verbs, Context> => ({ kind, fields, ...rules });
 }
 
-/** Defines a generic fault: `fault('pause', { member: aMachine })({ ... })`. The fields determine its type. */
+/**
+ * Defines a generic fault: `fault('pause', { member: aMachine })({ ... })`. The fields determine its type.
+ */
 export const fault = faultFor<FaultWorld>();
 
-/** The verbs of all these faults. */
+/** The nemesis methods that these fault types add. */
 export type VerbsOf<Faults extends readonly AnyFaultType[]> = {
   [Index in keyof Faults]: (verbs: NonNullable<Faults[Index]['verbs']>) => void;
 }[number] extends (verbs: infer All) => void
   ? All
   : never;
 
-/** Collects the verbs of these faults in one object. */
+/** Collects the nemesis methods of these fault types in one object. */
 export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults): VerbsOf<Faults> {
   return Object.assign({}, ...faults.map(({ verbs }) => verbs)) as VerbsOf<Faults>;
 }
@@ -112,32 +128,32 @@ export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults):
 export interface FaultWorld {
   readonly nowNs: number;
   readonly network: VirtualNetwork;
-  /** What every link has, unless a fault says otherwise. */
+  /** The parameters of every link while no fault is active. */
   readonly usualLinks: LinkParameters;
-  /** All ends of links. */
+  /** The numbers of all network endpoints. */
   readonly endpoints: readonly number[];
   machine(member: number): Machine;
   diskPolicy(member: number): DiskPolicy;
   /** Changes a disk as a consequence of the trace event `cause`, and notifies its policy. */
   changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void;
-  say(kind: 'note', text: string): void;
+  annotate(kind: 'note', text: string): void;
   reached(goal: string): void;
 }
 
-/** A member's machine: its process, its disk, its clock. */
+/** A machine as faults see it: its process, disk and clock. */
 export interface Machine {
   readonly number: number;
   readonly disk: VirtualDisk;
   readonly clock: MachineClock;
-  /** The trace event that causes whatever it does next. */
+  /** The trace event that is recorded as the cause of the machine's next events. */
   cause: number;
-  /** The process runs, or will in a moment. */
+  /** Whether the process is running. `booting` is true while its start is pending. */
   readonly isUp: boolean;
   readonly booting: boolean;
   readonly acceptsSignals: boolean;
   readonly paused: boolean;
   crash(mode: CrashMode, cause: number): void;
-  endAtOnce(cause: number): void;
+  kill(cause: number): void;
   closeStreams(): void;
   scheduleBoot(): void;
   terminate(cause: number): void;
@@ -159,17 +175,21 @@ export interface Harm {
   readonly members: readonly number[];
 }
 
-/** How much disk damage a service tolerates, and how it keeps track. Without a policy, all damage is allowed. */
+/**
+ * How much disk damage a service tolerates, and how it keeps track. Without a policy, all damage is allowed.
+ */
 export interface DiskPolicy {
-  /** Where bit rot and other media faults hit, unless a script names a place (default: anywhere). */
+  /**
+   * The folder that bit rot and other media faults affect, unless a script names another (default: anywhere).
+   */
   readonly mediaFolder?: string;
-  /** Whether the service notices corruption of this file or folder. */
+  /** Whether the service detects corruption of this file or folder. */
   hasChecksums?(path: string): boolean;
-  /** Returns false to veto the damage. Otherwise it is done. */
+  /** Returns false to veto the damage. If it returns true, the fault is injected. */
   damage?(harm: Harm): boolean;
-  /** Whether the machine has lost its data, so that starting it is damage. */
+  /** Whether the machine has lost its data, so that starting it counts as damage. */
   isWiped?(member: number): boolean;
-  /** Whether each has the other's disk, so that swapping them is a repair. */
+  /** Whether the two machines have each other's disks, so that swapping them is a repair. */
   areSwapped?(one: number, two: number): boolean;
   /** Called after a disk's faults have changed. */
   changed?(member: number): void;
@@ -179,9 +199,11 @@ export interface DiskPolicy {
   swapped?(one: number, two: number): void;
 }
 
-// --- who does faults
+// --- what injects faults
 
-/** What a story's verbs see of the world, and the one way to change it. */
+/**
+ * The part of the nemesis that the methods of fault types use: a read-only view of the world, and `inject`.
+ */
 export interface VerbHost {
   readonly random: RandomStream;
   readonly usualLinks: LinkParameters;
@@ -189,27 +211,33 @@ export interface VerbHost {
   isPaused(member: MachineRef): boolean;
   disk(member: MachineRef): DiskView;
   mediaFolder(member: MachineRef): string;
-  /** Does a fault now and writes it into the run's list. False if nothing was done: it makes no sense now, or the atlas forbids it. */
+  /**
+   * Injects a fault now and appends it to the fault schedule. Returns false if the fault does not apply right
+   * now or the fault atlas vetoes it.
+   */
   inject(action: { readonly kind: string } & Readonly<Record<string, unknown>>): boolean;
 }
 
-/** What a story may see of a member's disk. */
+/** A read-only view of a machine's disk for fault scripts. */
 export interface DiskView {
   readonly faults: DiskFaultSettings;
   readonly latency: DiskLatency;
   readonly stalled: boolean;
   readonly usedSpaceBytes: number;
-  /** A sync failed, and the page cache still shows what it did not write. */
+  /** Whether a sync has failed and the page cache still serves the data that it did not persist. */
   readonly hidesLoss: boolean;
-  /** It has said of something that it is durable, and it was not, since the last power loss. */
+  /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
   hasUnsynced(): boolean;
-  /** Files with something durable, in path order. */
+  /** Returns the files that have durable contents, sorted by path. */
   durableFiles(): readonly { readonly path: string; readonly bytes: number }[];
 }
 
-/** What a person points at in the page. Members and clients are numbers on the network, where clients come after all machines. */
-export type Target =
+/**
+ * What the user selected in the viewer. Members and clients are identified by endpoint number. Clients are
+ * numbered after all machines.
+ */
+export type MenuTarget =
   | { readonly kind: 'cluster' }
   | { readonly kind: 'member'; readonly member: number; readonly life: 'up' | 'down' | 'paused' }
   | { readonly kind: 'client'; readonly endpoint: number; readonly client: number }
@@ -217,26 +245,26 @@ export type Target =
       readonly kind: 'link';
       readonly from: number;
       readonly to: number;
-      /** Of the raft message that was pointed at. */
+      /** The type of the selected raft message. */
       readonly type?: string;
     };
 
 export type MenuEntry<Action> = readonly [id: string, label: StructuredMessage, action: Action];
 
-// --- words
+// --- descriptions
 
 /** Returns an endpoint's name, such as `n1`, `worker-2` or `c1`. */
 export type NameOf = (endpoint: number) => string;
 
-/** What was done, for a flag where there is room and one where there is little. */
-export interface FlagWords {
+/** A fault's label on the timeline, in a long and a short form. */
+export interface FaultLabel {
   readonly long: StructuredMessage;
   readonly short: StructuredMessage;
 }
 
-export const flagOf = (long: StructuredMessage, short = long): FlagWords => ({ long, short });
+export const faultLabel = (long: StructuredMessage, short = long): FaultLabel => ({ long, short });
 
-/** `n1 n2`. */
+/** Formats endpoint numbers as names: `n1 n2`. */
 export function memberNames(numbers: readonly number[], nameOf: NameOf): string {
   return numbers.map(nameOf).join(' ');
 }
@@ -245,13 +273,13 @@ export function namesIn(actions: readonly { readonly member: number }[], nameOf:
   return actions.map(({ member }) => nameOf(member)).join(' ');
 }
 
-/** From ten seconds on in seconds. */
-export function milliseconds(time: number): string {
+/** Formats nanoseconds as milliseconds, or as seconds from 10 s up. */
+export function formatMilliseconds(time: number): string {
   return time < 10 * nsPerSecond ? `${time / nsPerMs} ms` : `${time / nsPerSecond} s`;
 }
 
-export function percent(chance: number): string {
-  return `${chance / 100} %`;
+export function formatPercent(per10k: number): string {
+  return `${per10k / 100} %`;
 }
 
 const units = [
@@ -261,25 +289,25 @@ const units = [
   { ns: 1, name: 'ns' },
 ] as const;
 
-/** A length of time with three significant digits: "1.25 ms", "800 µs", "30 s". */
-export function durationText(time: number): string {
+/** Formats nanoseconds with three significant digits: "1.25 ms", "800 µs", "30 s". */
+export function formatShortDuration(time: number): string {
   const unit = units.find((candidate) => Math.abs(time) >= candidate.ns) ?? units[3];
   const value = time / unit.ns;
   const digits = value >= 100 ? 0 : value >= 10 ? 1 : 2;
-  const shown = value.toFixed(unit.ns === 1 ? 0 : digits);
-  return `${shown.includes('.') ? shown.replace(/\.?0+$/, '') : shown} ${unit.name}`;
+  const digitsText = value.toFixed(unit.ns === 1 ? 0 : digits);
+  return `${digitsText.includes('.') ? digitsText.replace(/\.?0+$/, '') : digitsText} ${unit.name}`;
 }
 
-// --- milder forms
+// --- shrink candidates
 
-/** One switch or setting less; never none. */
+/** Returns every copy of `settings` that lacks one entry. Never returns an empty object. */
 export function withoutOne<Settings extends object>(settings: Settings): Settings[] {
   const entries = Object.entries(settings);
   if (entries.length < 2) return [];
   return entries.map((_, i) => Object.fromEntries(entries.filter((__, j) => j !== i)) as Settings);
 }
 
-/** Nearer to nothing by a factor, as long as something worth telling is left. */
+/** Returns `amount / factor` as a shrink candidate, or nothing if its magnitude is below 100. */
 export function smaller(amount: number, factor: number): number[] {
   const less = Math.trunc(amount / factor);
   return Math.abs(less) < 100 ? [] : [less];

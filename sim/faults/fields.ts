@@ -1,11 +1,12 @@
 /**
- * The fields of faults. A field is a zod schema, or a reference to machines. References are told apart because
- * the nemesis resolves names in them, a run checks that they exist, and the shrinker renumbers them.
+ * The field types of faults. A field is a zod schema or a reference to machines. References are special
+ * because the nemesis resolves their names, a run checks that they exist, and the shrinker renumbers them.
  */
 import * as z from 'zod';
 import { checkInput, wholeNumber } from '../base/input.ts';
 
-// The public types import zod's, which name `URL`. This lets them compile without the types of Node or the DOM.
+// The public types import zod's, which name `URL`. This lets them compile without the types of Node or the
+// DOM.
 declare global {
   interface URL {}
 }
@@ -13,16 +14,17 @@ declare global {
 /** A machine's number or name: `2`, `'n2'`, `'worker-1'`. */
 export type MachineRef = number | string;
 
-/** Some machines. The name of a group stands for all its members. */
+/** A list of machines, or the name of a group, which stands for all its members. */
 export type MachineList = string | readonly MachineRef[];
 
 /**
- * What a reference may name: any `machine`, a `member` of the fault's own service, any `endpoint` of the network,
- * or a `client` of the fault's own service. Clients are counted from 1, and all others go by endpoint number.
+ * What a reference may name: any `machine`, a `member` of the fault's own service, any `endpoint` of the
+ * network, or a `client` of the fault's own service. Clients are numbered from 1. All other targets use
+ * endpoint numbers.
  */
 export type ReferenceTarget = 'machine' | 'member' | 'endpoint' | 'client';
 
-/** Replaces references. Undefined means that nothing is left of them. */
+/** Maps references to numbers. Returns undefined if none of the referenced machines remains. */
 export interface ReferenceMapper {
   one(machine: MachineRef): number | undefined;
   many(machines: MachineList): readonly number[] | undefined;
@@ -54,7 +56,7 @@ export type InputsOf<Of extends Fields> = WithOptionals<{
   [Name in keyof Of]: Of[Name] extends Reference<unknown, infer Input> ? Input : ValueOf<Of[Name]>;
 }>;
 
-/** One application of a fault, without its time. */
+/** A fault with its parameters, without its time. */
 export type ActionOf<Kind extends string, Of extends Fields> = Flat<{ readonly kind: Kind } & ValuesOf<Of>>;
 
 function oneReference(target: ReferenceTarget): Reference<number, MachineRef> {
@@ -86,8 +88,8 @@ export const aDuration = millisecondsBetween(0, 9_000_000_000);
 export const aTimeout = z.union([aDuration, z.literal(Infinity)]);
 
 /**
- * Validates a verb's arguments as the script wrote them. Throws UsageError. A verb needs this for every argument
- * that does not become a field of its fault unchanged and under the same name.
+ * Validates the arguments of a nemesis method as the script wrote them. Throws UsageError. A method needs
+ * this for every argument that does not become a field of its fault unchanged and under the same name.
  */
 export function checkArguments<Name extends string>(
   verb: string,
@@ -102,7 +104,7 @@ export function checkArguments<Name extends string>(
 export const field = {
   /** One machine of the service that has the fault. */
   machine: aMember,
-  /** Several of them. */
+  /** Several machines of the service that has the fault. */
   machines: memberList,
   /** A whole number in a range, both ends included. */
   integer: wholeNumber,
@@ -126,7 +128,7 @@ export function schemaOf(fields: Fields): z.ZodType {
   return schema;
 }
 
-/** Returns a copy with its references replaced, or null if nothing is left of one of them. */
+/** Returns a copy of the action with its references mapped, or null if a reference has no machine left. */
 export function mapReferences<Action extends object>(
   fields: Fields,
   action: Action,
@@ -141,7 +143,7 @@ export function mapReferences<Action extends object>(
   return copy as Action;
 }
 
-/** Lists what a well-formed action refers to, each with the name of its field. */
+/** Lists the references of a valid action, each with the name of its field. */
 export function referencesIn(
   fields: Fields,
   action: object,

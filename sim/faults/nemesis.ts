@@ -1,9 +1,9 @@
 /**
- * What fault scripts are written with: `nemesis.crash('n2'); yield* nemesis.sleep(200); nemesis.restart('n2');`.
+ * The API of fault scripts: `nemesis.crash('n2'); yield* nemesis.sleep(200); nemesis.restart('n2');`.
  *
- * Each fault's record brings its own verbs, and so may each service. This class adds what a script can see, how
- * it waits, and what is made of several faults. Verbs accept names and numbers, and they return and record
- * numbers. Naming something that the run does not have throws UsageError.
+ * Each fault type contributes its own methods (its `verbs`), and a service may add more. This class adds
+ * queries, waits and composite faults. Methods accept names and numbers, but return and record numbers.
+ * Naming a machine that the run does not have throws UsageError.
  */
 import * as z from 'zod';
 import { checkInput, syncFunction, UsageError, wholeNumber } from '../base/input.ts';
@@ -44,11 +44,11 @@ export interface GroupView {
   readonly members: readonly number[];
   /** The machines that were never members. */
   readonly spares: readonly number[];
-  /** The running leader of the highest term, or 0. */
+  /** Returns the running leader with the highest term, or 0. */
   leader(): number;
-  believesToLead(member: number): boolean;
+  believesItLeads(member: number): boolean;
   isLearner(member: number): boolean;
-  /** How far a member has replicated. Without it, every member counts as caught up. */
+  /** Returns a member's commit index. If omitted, every member counts as caught up. */
   commitIndex?(member: number): number;
 }
 
@@ -56,16 +56,16 @@ export interface GroupView {
 export interface RandomFault {
   /** The service's name in `machines`. */
   readonly group: string;
-  /** Draws and injects it. */
+  /** Draws the fault's parameters and injects it. */
   inject(options: DrawOptions): void;
   heal(): void;
 }
 
-/** What a nemesis needs of its run. */
+/** What a nemesis needs from its run. */
 export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
-  /** By their names in `machines`, in boot order. */
+  /** The groups by their names in `machines`, in boot order. */
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
   readonly record: readonly ScheduledFault[];
@@ -76,19 +76,19 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   apply(action: AnyAction): boolean;
 }
 
-/** A member that is asked to end does so within this time, or its disk stands still. */
+/** A member exits within this time after SIGTERM, unless its disk is stalled. */
 const stopTimeoutMs = 10_000;
 
-/** How often a story looks who leads. */
+/** How often a script polls for the current leader. */
 const leaderPollMs = 20;
 
-/** How fast a disk syncs where no story has made it slow. */
+/** The default fsync latency. Pass it to `slowDisk` to end a slowdown. */
 export const usualDisk = { syncMinMs: 0.3, syncMeanMs: 1.7 };
 
 const aCount = wholeNumber(0);
 const repetitions = z.union([aCount, z.literal(Infinity)]);
 
-/** The base class that holds the verbs of the generic faults. */
+/** The base class that holds the methods of the generic fault types. */
 class GenericVerbs {
   readonly random: RandomStream;
 
@@ -99,7 +99,9 @@ class GenericVerbs {
 Object.assign(GenericVerbs.prototype, verbsOf(genericFaults));
 const WithVerbs = GenericVerbs as new (random: RandomStream) => GenericVerbs & VerbsOf<typeof genericFaults>;
 
-/** Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service. */
+/**
+ * Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service.
+ */
 export class Nemesis extends WithVerbs implements VerbHost {
   private readonly host: NemesisHost;
   private readonly group: GroupView;
@@ -110,18 +112,20 @@ export class Nemesis extends WithVerbs implements VerbHost {
     this.group = group;
   }
 
-  /** Injects a fault that is given as data. Returns false if it makes no sense now, or if its service vetoes it. */
-  inject(action: Parameters<VerbHost['fault']>[0]): boolean {
+  /**
+   * Injects a fault that is given as data. Returns false if it does not apply right now, or if its service
+   * vetoes it.
+   */
+  inject(action: Parameters<VerbHost['inject']>[0]): boolean;
+  /** Injects a service's own fault. See `defineFault`. */
+  inject<Of extends Fields>(type: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean;
+  inject(actionOrType: AnyAction, values?: object): boolean {
+    const action = values === undefined ? actionOrType : { kind: actionOrType.kind, ...values };
     const resolved = mapReferences(this.host.faults.find(action)?.fields ?? {}, action, (target) => ({
       one: (given) => (target === 'client' ? this.clientNumber(given) : this.machine(given)),
       many: (given) => this.machines(given),
     }));
     return this.host.apply(resolved ?? action);
-  }
-
-  /** Injects a service's own fault. See `defineFault`. */
-  inject<Of extends Fields>({ kind }: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean {
-    return this.inject({ kind, ...values });
   }
 
   // --- names
@@ -173,29 +177,29 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return this.host.groups.get(this.lane(machine).group ?? '');
   }
 
-  // --- what it sees
+  // --- queries
 
   get members(): readonly number[] {
-    // A copy: types do not keep a person's story from sorting it.
+    // Return a copy, because an untyped script could sort it in place.
     return [...this.group.members];
   }
 
-  /** Members in the smallest majority. */
+  /** The size of the smallest majority. */
   get majority(): number {
     return Math.floor(this.members.length / 2) + 1;
   }
 
-  /** The running leader of the highest term, or 0 when there is none. */
+  /** Returns the running leader with the highest term, or 0 if there is none. */
   leader(): number {
     return this.group.leader();
   }
 
-  /** Whether the member itself thinks it leads; several may at once, in different terms. */
-  believesToLead(member: MachineRef): boolean {
-    return this.groupOf(member)?.believesToLead(this.machine(member)) ?? false;
+  /** Whether the member considers itself the leader. Several members can at once, in different terms. */
+  believesItLeads(member: MachineRef): boolean {
+    return this.groupOf(member)?.believesItLeads(this.machine(member)) ?? false;
   }
 
-  /** Whether its process is running, paused or about to start. */
+  /** Whether the machine's process is running, paused or about to start. */
   isUp(member: MachineRef): boolean {
     const { isUp, booting } = this.host.machine(this.machine(member));
     return isUp || booting;
@@ -213,7 +217,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return this.host.machine(this.machine(member)).disk;
   }
 
-  /** Where bit rot and other media faults hit its disk by default. The empty string means anywhere. */
+  /**
+   * Returns the folder that bit rot and other media faults affect by default. The empty string means
+   * anywhere.
+   */
   mediaFolder(member: MachineRef): string {
     return this.host.diskPolicy(this.machine(member)).mediaFolder ?? '';
   }
@@ -233,19 +240,21 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return this.members.filter((member) => member !== leader);
   }
 
-  /** The members of all services, except these. The workload's clients are not included. */
+  /**
+   * Returns the members of all services except the given machines. The workload's clients are not included.
+   */
   others(...machines: readonly MachineRef[]): number[] {
     // Numbers are not checked, so that `others(leader())` also works without a leader.
     const excluded = machines.flatMap((each) => (typeof each === 'string' ? this.machines(each) : each));
     return this.machines().filter((machine) => !excluded.includes(machine));
   }
 
-  /** `members`, except these. */
+  /** Returns `members` without the given machines. */
   peers(...machines: readonly MachineRef[]): number[] {
     return this.others(...machines).filter((machine) => this.group.members.includes(machine));
   }
 
-  /** A random choice of `count` members. */
+  /** Picks `count` machines at random from `from` (default: `members`). */
   some(count: number, from: MachineList = this.members): number[] {
     checkArguments('some', { count }, { count: aCount });
     return this.random.shuffle(this.machines(from)).slice(0, count);
@@ -256,22 +265,22 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return this.group.spares;
   }
 
-  /** How many clients there are; they are numbered from 1. */
+  /** The number of clients. Clients are numbered from 1. */
   get clientCount(): number {
     return this.clientEndpoints.length;
   }
 
-  /** A client's number on the network, where clients come after the members. */
+  /** Returns a client's endpoint number. On the network, clients are numbered after the machines. */
   endpointOfClient(client: MachineRef): number {
     return this.clientEndpoints[this.clientNumber(client) - 1] as number;
   }
 
-  /** Those of all clients. */
+  /** The endpoint numbers of all clients. */
   get clientEndpoints(): number[] {
     return this.host.lanes.filter(({ kind }) => kind === 'client').map(({ id }) => id);
   }
 
-  // --- how it waits and speaks
+  // --- waits and annotations
 
   sleep(ms: number): Script {
     return sleep(ms);
@@ -297,7 +306,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return leader === not ? 0 : leader;
   }
 
-  /** Waits until the member knows to be committed what any member knows now; false if it does not in time. */
+  /**
+   * Waits until the member's commit index reaches the highest commit index that any member has now. Returns
+   * false on timeout.
+   */
   *untilCaughtUp(member: MachineRef, timeoutMs = 10_000): Script<boolean> {
     checkArguments('untilCaughtUp', { timeoutMs }, { timeoutMs: aTimeout });
     const [number, group] = [this.machine(member), this.groupOf(member)];
@@ -306,7 +318,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return yield* until(() => indexOf(number) >= target, timeoutMs);
   }
 
-  /** Waits until the member is down (it ended at a failpoint, or by itself); false if it is not in time. */
+  /** Waits until the member is down, for example after it hits a failpoint. Returns false on timeout. */
   untilDown(member: MachineRef, timeoutMs: number): Script<boolean> {
     checkArguments('untilDown', { timeoutMs }, { timeoutMs: aTimeout });
     return until(() => !this.isUp(member), timeoutMs);
@@ -317,17 +329,17 @@ export class Nemesis extends WithVerbs implements VerbHost {
     if (!this.host.hasReached(goal)) this.inject({ kind: 'goal', goal });
   }
 
-  /** Leaves a sentence on the timeline. */
+  /** Adds a note to the timeline. */
   note(text: string): void {
     this.inject({ kind: 'note', text });
   }
 
-  // --- shapes of partitions; `heal` ends them
+  // --- partitions (`heal` ends them)
 
-  /** Cuts every link between the groups, both ways. Links within a group are left as they are. */
+  /** Partitions the groups from each other, in both directions. Links within a group are not changed. */
   partition(...groups: readonly MachineList[]): void {
     for (const from of groups) {
-      for (const to of groups) if (from !== to) this.cutOneWay(from, to);
+      for (const to of groups) if (from !== to) this.partitionOneWay(from, to);
     }
   }
 
@@ -342,7 +354,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     if (rest.length > 0) this.partition(isolated, rest);
   }
 
-  /** Splits the members at random into so many groups, none of them empty, and cuts every link between two groups. */
+  /**
+   * Splits the members at random into `groups` non-empty groups and partitions them from each other. Returns
+   * the groups.
+   */
   split(groups = 2): readonly (readonly number[])[] {
     checkArguments('split', { groups }, { groups: wholeNumber(1) });
     const shuffled = this.random.shuffle(this.members);
@@ -353,36 +368,42 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return parts;
   }
 
-  /** Arranges the members in a ring at random: each one reaches its two neighbours, and nobody else. Returns the order. */
+  /**
+   * Arranges the members in a random ring, in which each member reaches only its two neighbours. Returns the
+   * order.
+   */
   ring(): readonly number[] {
     const order = this.random.shuffle(this.members);
     const size = order.length;
     for (const [place, member] of order.entries()) {
       const neighbours = [order[(place + 1) % size], order[(place + size - 1) % size]];
       const far = order.filter((other) => other !== member && !neighbours.includes(other));
-      if (far.length > 0) this.cutOneWay([member], far);
+      if (far.length > 0) this.partitionOneWay([member], far);
     }
     return order;
   }
 
-  /** Splits the others in two halves that reach each other only by way of this member. */
+  /** Partitions the other members into two halves, both of which still reach `member`. */
   bridge(member: MachineRef): void {
     const others = this.random.shuffle(this.others(member));
     const half = Math.floor(others.length / 2);
     if (half > 0) this.partition(others.slice(0, half), others.slice(half));
   }
 
-  /** Cuts a client off from some members, or from all, until `heal`. On the network clients have the numbers after the members. */
-  cutOffClient(client: MachineRef, members: MachineList = this.members): void {
+  /** Partitions one client from the given members (default: all) until `heal`. */
+  partitionClient(client: MachineRef, members: MachineList = this.members): void {
     this.partition([this.endpointOfClient(client)], members);
   }
 
-  /** Every client loses these members; between the members all is well. */
-  cutOffClients(members: MachineList): void {
+  /** Partitions all clients from the given members. Links between members are not changed. */
+  partitionClients(members: MachineList): void {
     this.partition(this.clientEndpoints, members);
   }
 
-  /** Members leave the network one by one in random order, and come back one by one in another; each step takes up to `stepMsMax`. */
+  /**
+   * Isolates the members one by one in random order, then reconnects them one by one in another random order.
+   * Each step takes up to `stepMsMax`.
+   */
   *swizzle(members: MachineList, stepMsMax: number): Script {
     checkArguments('swizzle', { stepMsMax }, { stepMsMax: aDuration });
     for (const member of this.random.shuffle(this.machines(members))) {
@@ -399,9 +420,9 @@ export class Nemesis extends WithVerbs implements VerbHost {
     }
   }
 
-  // --- ends and starts
+  // --- stops and restarts
 
-  /** Crash, wait, restart. */
+  /** Crashes the machine, waits `downMs` and restarts it. */
   *bounce(member: MachineRef, downMs: number, mode: CrashMode = 'random'): Script {
     checkArguments('bounce', { downMs, mode }, { downMs: aDuration, mode: aCrashMode });
     this.crash(member, mode);
@@ -409,7 +430,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     this.restart(member);
   }
 
-  /** Asks it to end, waits until it has and as long again as told, starts it. False if it did not end within 10 s. */
+  /**
+   * Sends SIGTERM, waits for the process to exit, waits `downMs` and restarts it. Returns false if the
+   * process was not running or did not exit within 10 s.
+   */
   *restartGracefully(member: MachineRef, downMs: number): Script<boolean> {
     checkArguments('restartGracefully', { downMs }, { downMs: aDuration });
     if (!this.stop(member)) return false;
@@ -419,7 +443,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return ended;
   }
 
-  /** Restarts the members one by one, each when the one before has caught up, or after 10 s. */
+  /** Restarts the members one by one. After each restart, waits up to 10 s for that member to catch up. */
   *rollingRestart(how: 'graceful' | 'crash', downMs: number): Script {
     checkArguments(
       'rollingRestart',
@@ -433,7 +457,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     }
   }
 
-  /** Crashes a member again and again: each time soon after its start, when it may still be recovering. */
+  /**
+   * Crashes a member `times` times, each time within `upMsMax` of its restart, while it may still be
+   * recovering.
+   */
   *killInALoop(member: MachineRef, times: number, upMsMax: number): Script {
     checkArguments('killInALoop', { times, upMsMax }, { times: repetitions, upMsMax: aDuration });
     for (let i = 0; i < times; i++) {
@@ -444,16 +471,19 @@ export class Nemesis extends WithVerbs implements VerbHost {
     }
   }
 
-  /** Strikes whoever leads, as soon as somebody does, so many times; `strike` undoes itself what it did. */
-  *huntLeaders(times: number, strike: (leader: number) => Script): Script {
-    checkArguments('huntLeaders', { times, strike }, { times: repetitions, strike: syncFunction });
+  /** Waits for a leader and runs `attack` on it, `times` times. `attack` must heal its own faults. */
+  *huntLeaders(times: number, attack: (leader: number) => Script): Script {
+    checkArguments('huntLeaders', { times, attack }, { times: repetitions, attack: syncFunction });
     for (let i = 0; i < times; i++) {
       const leader = yield* this.untilLeader();
-      if (leader !== 0) yield* strike(leader);
+      if (leader !== 0) yield* attack(leader);
     }
   }
 
-  /** For so long, the disk of whoever leads is slow, and of nobody else. */
+  /**
+   * Slows the disk of the current leader for `forMs`. The slowdown follows the leadership from member to
+   * member.
+   */
   *slowLeaderDisk(
     forMs: number,
     change: { readonly syncMinMs: number; readonly syncMeanMs: number },
@@ -474,7 +504,9 @@ export class Nemesis extends WithVerbs implements VerbHost {
     if (slow !== 0) this.slowDisk(slow, usualDisk);
   }
 
-  /** What the pause of a virtual machine does: the process stops, and when it goes on its clock has missed the time. */
+  /**
+   * Suspends the machine like a virtual machine: pauses its process and freezes its clock until `unsuspend`.
+   */
   suspend(member: MachineRef): void {
     if (!this.isUp(member) || this.isPaused(member)) return;
     this.pause(member);
@@ -486,7 +518,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     this.resume(member);
   }
 
-  /** Lets every member's clock run at a speed of its own, up to so many parts per million too fast or too slow. */
+  /** Gives every member's clock a random drift of up to `ppmMax` parts per million in either direction. */
   driftClocks(ppmMax: number): void {
     checkArguments('driftClocks', { ppmMax }, { ppmMax: wholeNumber(0, driftPpmMax) });
     for (const member of this.members) this.clockDrift(member, this.random.between(-ppmMax, ppmMax));

@@ -1,11 +1,11 @@
 /**
- * Faults of links. Ends are numbers on the network: machines from 1, then the clients; `from: [1], to: [2, 3]` are two directed links. What a
- * link can do to a message stands in sim/world/network.ts; here is what a nemesis does to links:
+ * The network faults that a nemesis can inject. Endpoints are numbered from 1: first the machines, then the
+ * clients. `from: [1], to: [2, 3]` names two directed links. sim/world/network.ts has the network model.
  *
- *     cut, hold             from now on, some or all sorts of messages    until `mend` or `heal`
- *     letThrough            once, now
- *     links, link           how they behave from now on                   until the next one; `link` with no settings ends its own
- *     clog                  nothing arrives for a time
+ *     partition, hold    drop or hold all messages, or some types    until `release` or `heal`
+ *     letThrough         deliver or drop the held messages           once
+ *     links, link        set loss, delay and other parameters        until they are set again
+ *     clog               delay all messages                          for a given time
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
@@ -21,71 +21,71 @@ import {
   type TrafficSet,
 } from '../world/network.ts';
 import {
-  durationText,
+  formatShortDuration,
   fault,
-  flagOf,
-  type FlagWords,
+  faultLabel,
+  type FaultLabel,
   memberNames,
-  milliseconds,
+  formatMilliseconds,
   type NameOf,
-  percent,
-  type Target,
+  formatPercent,
+  type MenuTarget,
   type VerbHost,
   withoutOne,
 } from './fault.ts';
 import { aDuration, checkArguments, endpointList, type MachineList, nanoseconds, per10k } from './fields.ts';
 
-/** The named types and nothing else; everything if none are named. */
+/** Returns the set of the named message types, or all traffic if `types` is undefined. */
 export function trafficOf(types: readonly MessageTypeName[] | undefined): TrafficSet {
   if (types === undefined) return allTraffic;
   return types.reduce((set, name) => set | (1 << messageTypeNames.indexOf(name)), 0);
 }
 
-interface Ends {
+interface LinkEndpoints {
   readonly from: readonly number[];
   readonly to: readonly number[];
 }
 
-export function eachLink(ends: Ends, visit: (from: number, to: number) => void): void {
+export function eachLink(ends: LinkEndpoints, visit: (from: number, to: number) => void): void {
   for (const from of ends.from) for (const to of ends.to) if (from !== to) visit(from, to);
 }
 
-function sendOn(held: readonly HeldMessage[]): void {
+function releaseAll(held: readonly HeldMessage[]): void {
   for (const message of held) message.release();
 }
 
-/** `from n1 to n2, n3`. */
-export function describeLinks({ from, to }: Ends, nameOf: NameOf): StructuredMessage {
+/** Describes directed links: `from n1 to n2, n3`. */
+export function describeLinks({ from, to }: LinkEndpoints, nameOf: NameOf): StructuredMessage {
   return msg('fault/from-to', 'from {from} to {to}', { from: from.map(nameOf), to: to.map(nameOf) });
 }
 
-/** `n1 → n2 n3`. */
-export function arrow({ from, to }: Ends, nameOf: NameOf): string {
+/** Formats directed links: `n1 → n2 n3`. */
+export function arrow({ from, to }: LinkEndpoints, nameOf: NameOf): string {
   return `${memberNames(from, nameOf)} \u2192 ${memberNames(to, nameOf)}`;
 }
 
-/** Both directions between two groups read as one cut between them. */
+/** Labels simultaneous link faults. The two directions between two groups are shown as one partition. */
 function groupFlag(
-  actions: readonly [Ends & { readonly only?: readonly string[] }, ...Ends[]],
+  actions: readonly [LinkEndpoints & { readonly only?: readonly string[] }, ...LinkEndpoints[]],
   nameOf: NameOf,
   label: (what: string) => StructuredMessage,
-): FlagWords {
+): FaultLabel {
   const [first, second, ...rest] = actions;
   const names = (ends: readonly number[]): string => memberNames(ends, nameOf);
   const labelOf = (...parts: string[]): StructuredMessage =>
     label([...(first.only ?? []), ...parts].join(' '));
   const [from, to] = [names(first.from), names(first.to)];
-  if (second === undefined) return flagOf(labelOf(from, '\u2192', to), labelOf(from, '\u2192'));
+  if (second === undefined) return faultLabel(labelOf(from, '\u2192', to), labelOf(from, '\u2192'));
   if (rest.length === 0 && names(second.from) === to && names(second.to) === from)
-    return flagOf(labelOf(from, '|', to), labelOf(first.from.length <= first.to.length ? from : to));
+    return faultLabel(labelOf(from, '|', to), labelOf(first.from.length <= first.to.length ? from : to));
   const groups = [...new Set(actions.map((action) => names(action.from)))];
-  return flagOf(
+  return faultLabel(
     labelOf(groups.join(' | ')),
     msg('fault/in-groups', '{label}in {count}', { label: labelOf(''), count: groups.length }),
   );
 }
 
-export function fewerEnds<Action extends Ends>(action: Action): Action[] {
+export function fewerEnds<Action extends LinkEndpoints>(action: Action): Action[] {
   const without = (ends: readonly number[]): number[][] =>
     ends.length < 2 ? [] : ends.map((_, i) => ends.filter((__, j) => j !== i));
   return [
@@ -94,7 +94,7 @@ export function fewerEnds<Action extends Ends>(action: Action): Action[] {
   ];
 }
 
-/** Messages of one type, if they are of several. */
+/** Returns shrink candidates that each affect only one of the action's message types. */
 function fewerTypes<Action extends { readonly only?: readonly MessageTypeName[] }>(action: Action): Action[] {
   const { only = [] } = action;
   return only.length < 2 ? [] : only.map((type) => ({ ...action, only: [type] }));
@@ -108,60 +108,63 @@ function isMessageType(value: unknown): value is MessageTypeName {
 
 const only = messageTypes.optional();
 
-/** What the page's menu offers to do to a link. */
-function linkOf({ from, to, type }: Extract<Target, { readonly kind: 'link' }>) {
+/** Converts a link selected in the viewer to the fields of a fault. */
+function linkOf({ from, to, type }: Extract<MenuTarget, { readonly kind: 'link' }>) {
   return { from: [from], to: [to], type: isMessageType(type) ? type : undefined };
 }
 
-// --- cuts and holds
+// --- partitions and holds
 
-const cut = fault('cut', { from: endpointList, to: endpointList, only })({
-  does: "drops what travels from the endpoints in `from` to those in `to`, also what is in flight; one direction only. With `only: ['MsgApp', ...]`, only raft messages of these types (etcd's names)",
+const partition = fault('partition', { from: endpointList, to: endpointList, only })({
+  does: "drops messages from the endpoints in `from` to those in `to`, including messages in flight. It affects one direction only. `only: ['MsgApp', ...]` limits it to these raft message types (etcd's names)",
   apply: ({ network }, action) =>
-    eachLink(action, (from, to) => network.cut(from, to, trafficOf(action.only))),
+    eachLink(action, (from, to) => network.partition(from, to, trafficOf(action.only))),
   describe: (action, nameOf) =>
     action.only === undefined
-      ? msg('fault/cut', 'cut the links {links}', { links: describeLinks(action, nameOf) })
-      : msg('fault/cut-types', 'cut off {types} {links}', {
+      ? msg('fault/partition', 'partition the links {links}', { links: describeLinks(action, nameOf) })
+      : msg('fault/partition-types', 'drop {types} {links}', {
           links: describeLinks(action, nameOf),
           types: action.only,
         }),
   flag: (actions, nameOf) =>
-    groupFlag(actions, nameOf, (what) => msg('fault/cut-flag', 'cut {what}', { what })),
+    groupFlag(actions, nameOf, (what) => msg('fault/partition-flag', 'partition {what}', { what })),
   shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
-    `cutOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
+    `partitionOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
-    /** Drops what travels from `from` to `to`, or only raft messages of some types; the way back stays open. */
-    cutOneWay(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
-      checkArguments('cutOneWay', { types }, { types: only });
-      this.inject({ kind: 'cut', from, to, ...(types === undefined ? {} : { only: types }) });
+    /**
+     * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
+     * stays open.
+     */
+    partitionOneWay(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
+      checkArguments('partitionOneWay', { types }, { types: only });
+      this.inject({ kind: 'partition', from, to, ...(types === undefined ? {} : { only: types }) });
     },
   },
   menu(target) {
     if (target.kind !== 'link') return [];
     const { type, ...ends } = linkOf(target);
-    const all = ['drop', msg('fault/menu-drop', 'drop every message'), { kind: 'cut', ...ends }] as const;
+    const all = ['drop', msg('fault/menu-drop', 'drop every message'), { kind: 'partition', ...ends }] as const;
     if (type === undefined) return [all];
     return [
       all,
       [
         'drop-type',
         msg('fault/menu-drop-type', 'drop every {type}', { type }),
-        { kind: 'cut', ...ends, only: [type] },
+        { kind: 'partition', ...ends, only: [type] },
       ],
     ];
   },
 });
 
 const hold = fault('hold', { from: endpointList, to: endpointList, only })({
-  does: 'keeps messages back on these links; `only` as above',
+  does: 'holds messages on these links. `only` limits it to some raft message types',
   apply: ({ network }, action) =>
     eachLink(action, (from, to) => network.startHolding(from, to, trafficOf(action.only))),
   describe: (action, nameOf) =>
     action.only === undefined
-      ? msg('fault/hold', 'hold back what goes {links}', { links: describeLinks(action, nameOf) })
-      : msg('fault/hold-types', 'hold back {types} {links}', {
+      ? msg('fault/hold', 'hold messages {links}', { links: describeLinks(action, nameOf) })
+      : msg('fault/hold-types', 'hold {types} {links}', {
           links: describeLinks(action, nameOf),
           types: action.only,
         }),
@@ -171,7 +174,10 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   line: (action, literal) =>
     `hold(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
-    /** Keeps messages from `from` to `to` back, or only raft messages of some types, until `release` or `heal`. */
+    /**
+     * Holds all messages from `from` to `to`, or only raft messages of the given types, until `release` or
+     * `heal`.
+     */
     hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('hold', { types }, { types: only });
       this.inject({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
@@ -180,7 +186,7 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   menu(target) {
     if (target.kind !== 'link') return [];
     const { type, ...ends } = linkOf(target);
-    const all = ['hold', msg('fault/menu-hold', 'hold messages back'), { kind: 'hold', ...ends }] as const;
+    const all = ['hold', msg('fault/menu-hold', 'hold every message'), { kind: 'hold', ...ends }] as const;
     if (type === undefined) return [all];
     return [
       all,
@@ -193,24 +199,24 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   },
 });
 
-/** What becomes of held messages: they go on as they were sent, or the last first, or not at all. */
+/** What can happen to held messages: delivery in order, delivery in reverse order, or loss. */
 const releases = {
-  inOrder: flagOf(msg('fault/release-in-order', 'let through')),
-  reversed: flagOf(
-    msg('fault/release-reversed', 'let through, the last first,'),
-    msg('fault/release-reversed-short', 'let through, last first'),
+  inOrder: faultLabel(msg('fault/release-in-order', 'let through')),
+  reversed: faultLabel(
+    msg('fault/release-reversed', 'let through, in reverse order,'),
+    msg('fault/release-reversed-short', 'let through, reversed'),
   ),
-  lost: flagOf(msg('fault/release-lost', 'lose')),
+  lost: faultLabel(msg('fault/release-lost', 'lose')),
 } as const;
 export type ReleaseOrder = keyof typeof releases;
 
-/** What of the held messages is sent on. */
+/** The options of `letThrough`: which held messages to release, and how. */
 export interface LetThroughChoice {
-  /** In the order in which they were sent, unless told; or the last first, or they are lost. */
+  /** Whether the messages are delivered in order (the default), delivered in reverse order, or lost. */
   readonly how?: ReleaseOrder;
   /** Only raft messages of these types. */
   readonly only?: readonly MessageTypeName[];
-  /** Only so many of each link, the earliest ones. */
+  /** Release only this many messages per link, oldest first. */
   readonly first?: number;
 }
 
@@ -226,25 +232,25 @@ const letThrough = fault('letThrough', {
   to: endpointList,
   ...choiceFields,
 })({
-  does: 'what these links hold now goes on (`inOrder`, `reversed`) or is `lost`; all of it, or `only` some types, or the `first` so many of each link. The links go on holding',
+  does: 'delivers (`inOrder`, `reversed`) or drops (`lost`) the messages that these links hold. `only` selects message types, and `first` limits the count per link. The links keep holding new messages',
   apply(world, action) {
     const choice = { traffic: trafficOf(action.only), first: action.first ?? Infinity };
     eachLink(action, (from, to) => {
       const taken = world.network.takeHeld(from, to, choice);
       if (action.how === 'lost') for (const message of taken) message.lose();
-      else sendOn(action.how === 'reversed' ? taken.toReversed() : taken);
+      else releaseAll(action.how === 'reversed' ? taken.toReversed() : taken);
     });
   },
   describe: (action, nameOf) => {
     const how = releases[action.how].long;
     const types = action.only === undefined ? '' : ` (${action.only.join(', ')})`;
     return action.first === undefined
-      ? msg('fault/let-through', '{how} what is held {links}{types}', {
+      ? msg('fault/let-through', '{how} the messages held {links}{types}', {
           how,
           links: describeLinks(action, nameOf),
           types,
         })
-      : msg('fault/let-through-first', '{how} the first {count} that is held {links}{types}', {
+      : msg('fault/let-through-first', '{how} the first {count} of the messages held {links}{types}', {
           how,
           links: describeLinks(action, nameOf),
           types,
@@ -253,9 +259,9 @@ const letThrough = fault('letThrough', {
   },
   flag: ([action], nameOf) => {
     const how = releases[action.how].short;
-    return flagOf(
+    return faultLabel(
       action.only === undefined
-        ? msg('fault/let-through-flag', '{how}: what is held {arrow}', { how, arrow: arrow(action, nameOf) })
+        ? msg('fault/let-through-flag', '{how}: messages held {arrow}', { how, arrow: arrow(action, nameOf) })
         : msg('fault/let-through-types-flag', '{how}: {types} held {arrow}', {
             how,
             arrow: arrow(action, nameOf),
@@ -275,7 +281,7 @@ const letThrough = fault('letThrough', {
     return `letThrough(${literal(from)}, ${literal(to)}, ${literal({ how, only: types, first })})`;
   },
   verbs: {
-    /** Sends on what is held from `from` to `to` now, and goes on holding what comes. */
+    /** Delivers the messages that are held from `from` to `to`. The links keep holding new messages. */
     letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
       checkInput(letThroughChoice, choice, 'letThrough');
       const { how = 'inOrder', ...rest } = choice;
@@ -288,37 +294,37 @@ const letThrough = fault('letThrough', {
     return [
       [
         'let-through',
-        msg('fault/menu-let-through', 'let through what is held'),
+        msg('fault/menu-let-through', 'deliver the held messages'),
         { kind: 'letThrough', from, to, how: 'inOrder' },
       ],
       [
         'reverse',
-        msg('fault/menu-reverse', 'let through what is held, last first'),
+        msg('fault/menu-reverse', 'deliver the held messages in reverse order'),
         { kind: 'letThrough', from, to, how: 'reversed' },
       ],
       [
         'lose',
-        msg('fault/menu-lose-held', 'lose what is held'),
+        msg('fault/menu-lose-held', 'drop the held messages'),
         { kind: 'letThrough', from, to, how: 'lost' },
       ],
     ];
   },
 });
 
-const mend = fault('mend', { from: endpointList, to: endpointList })({
-  does: 'removes cuts and holds on the given links, and sends on what was held',
-  apply: (world, action) => eachLink(action, (from, to) => sendOn(world.network.mend(from, to))),
+const release = fault('release', { from: endpointList, to: endpointList })({
+  does: 'ends partitions and holds on the given links, and delivers the held messages',
+  apply: (world, action) => eachLink(action, (from, to) => releaseAll(world.network.heal(from, to))),
   describe: (action, nameOf) =>
-    msg('fault/mend', 'mend the links {links}', { links: describeLinks(action, nameOf) }),
+    msg('fault/release', 'heal the links {links}', { links: describeLinks(action, nameOf) }),
   flag: (actions, nameOf) =>
-    groupFlag(actions, nameOf, (what) => msg('fault/mend-flag', 'mend {what}', { what })),
+    groupFlag(actions, nameOf, (what) => msg('fault/release-flag', 'heal {what}', { what })),
   repairs: () => true,
   shrink: (action) => fewerEnds(action),
   line: (action, literal) => `release(${literal(action.from)}, ${literal(action.to)})`,
   verbs: {
-    /** Mends these links: what they hold is sent on. */
+    /** Ends partitions and holds on these links, and delivers the held messages. */
     release(this: VerbHost, from: MachineList, to: MachineList): void {
-      this.inject({ kind: 'mend', from, to });
+      this.inject({ kind: 'release', from, to });
     },
   },
 });
@@ -327,13 +333,13 @@ const heal = fault(
   'heal',
   {},
 )({
-  does: 'the same on all links',
+  does: 'ends partitions and holds on all links, and delivers the held messages',
   apply(world) {
-    for (const [from, to] of world.network.disturbed()) sendOn(world.network.mend(from, to));
+    for (const [from, to] of world.network.disturbed()) releaseAll(world.network.heal(from, to));
   },
   restores: ({ network }) => (network.disturbed().length > 0 ? [{ kind: 'heal' }] : []),
   describe: () => msg('fault/heal', 'heal every link'),
-  flag: () => flagOf(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
+  flag: () => faultLabel(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,
   line: () => 'heal()',
   verbs: {
@@ -347,7 +353,7 @@ const heal = fault(
       : [],
 });
 
-// --- how links behave
+// --- link parameters
 
 /** Describes the probabilities that are above zero. */
 function describeRates({
@@ -357,11 +363,11 @@ function describeRates({
   corruptPer10k = 0,
 }: LinkSettings): StructuredMessage[] {
   return [
-    lossPer10k > 0 && msg('fault/loss-rate', 'lose {share}', { share: percent(lossPer10k) }),
+    lossPer10k > 0 && msg('fault/loss-rate', 'lose {share}', { share: formatPercent(lossPer10k) }),
     duplicatePer10k > 0 &&
-      msg('fault/duplicate-rate', 'duplicate {share}', { share: percent(duplicatePer10k) }),
-    reorderPer10k > 0 && msg('fault/reorder-rate', 'reorder {share}', { share: percent(reorderPer10k) }),
-    corruptPer10k > 0 && msg('fault/corrupt-rate', 'corrupt {share}', { share: percent(corruptPer10k) }),
+      msg('fault/duplicate-rate', 'duplicate {share}', { share: formatPercent(duplicatePer10k) }),
+    reorderPer10k > 0 && msg('fault/reorder-rate', 'reorder {share}', { share: formatPercent(reorderPer10k) }),
+    corruptPer10k > 0 && msg('fault/corrupt-rate', 'corrupt {share}', { share: formatPercent(corruptPer10k) }),
   ].filter((each) => each !== false);
 }
 
@@ -384,9 +390,9 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
   describe: (action) => {
     const settings = [
       ...describeRates(action),
-      msg('fault/delay-range', 'delay from {min}, on average {mean}', {
-        min: milliseconds(action.delayMinNs),
-        mean: milliseconds(action.delayMinNs + action.delayMeanNs),
+      msg('fault/delay-range', 'delay at least {min}, on average {mean}', {
+        min: formatMilliseconds(action.delayMinNs),
+        mean: formatMilliseconds(action.delayMinNs + action.delayMeanNs),
       }),
     ];
     return msg('fault/links', 'links: {settings}', { settings });
@@ -394,15 +400,15 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
   flag: ([{ lossPer10k, duplicatePer10k, delayMeanNs }]) => {
     const settings = [
       ...describeRates({ lossPer10k, duplicatePer10k }),
-      msg('fault/delay', 'delay {time}', { time: durationText(delayMeanNs) }),
+      msg('fault/delay', 'delay {time}', { time: formatShortDuration(delayMeanNs) }),
     ];
-    return flagOf(
+    return faultLabel(
       msg('fault/links', 'links: {settings}', { settings }),
       lossPer10k > 0 ? settings[0] : msg('fault/links-short', 'links'),
     );
   },
   repairs: (action) => action.lossPer10k === 0 && action.duplicatePer10k === 0,
-  /** One parameter after the other as on a good network. */
+  /** Resets one parameter at a time to its default. */
   shrink(action) {
     const names = ['lossPer10k', 'duplicatePer10k', 'reorderPer10k', 'delayMinNs', 'delayMeanNs'] as const;
     return names
@@ -410,9 +416,9 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
       .map((name) => ({ ...action, [name]: defaultLinks[name] }));
   },
   line(action, literal) {
-    const { kind: _, delayMinNs, delayMeanNs, ...chances } = action;
+    const { kind: _, delayMinNs, delayMeanNs, ...rates } = action;
     const delays = { delayMinMs: delayMinNs / nsPerMs, delayMeanMs: delayMeanNs / nsPerMs };
-    return `links(${literal({ ...chances, ...delays })})`;
+    return `links(${literal({ ...rates, ...delays })})`;
   },
   verbs: {
     /**
@@ -447,7 +453,7 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
         msg('fault/menu-slow-links', 'every link takes 50 ms more'),
         { kind: 'links', ...usual, delayMinNs: 50_000_000 },
       ],
-      ['usual', msg('fault/menu-usual-links', 'links as usual'), { kind: 'links', ...usual }],
+      ['usual', msg('fault/menu-usual-links', 'default links'), { kind: 'links', ...usual }],
     ];
   },
 });
@@ -463,9 +469,9 @@ function describeSettings(settings: LinkSettings): StructuredMessage[] {
   return [
     ...describeRates(settings),
     delayMinNs !== undefined &&
-      msg('fault/delay-min', 'delay from {time}', { time: durationText(delayMinNs) }),
+      msg('fault/delay-min', 'delay at least {time}', { time: formatShortDuration(delayMinNs) }),
     delayMeanNs !== undefined &&
-      msg('fault/delay-mean', '{time} more on average', { time: durationText(delayMeanNs) }),
+      msg('fault/delay-mean', '{time} more on average', { time: formatShortDuration(delayMeanNs) }),
     bytesPerSecond !== undefined &&
       msg('fault/bandwidth', '{bytesPerSecond} bytes per second', { bytesPerSecond }),
     queueBytes !== undefined && msg('fault/queue', 'queue {queueBytes} bytes', { queueBytes }),
@@ -479,24 +485,24 @@ export interface LinkChange extends Omit<LinkSettings, 'delayMinNs' | 'delayMean
 }
 
 const link = fault('link', { from: endpointList, to: endpointList, settings: linkSettings })({
-  does: 'gives directed links settings of their own: any of the above, `corruptPer10k`, `bytesPerSecond`, `queueBytes`. What is left out is as everywhere; `{}` ends all',
+  does: 'overrides the parameters of directed links: those of `links`, plus `corruptPer10k`, `bytesPerSecond` and `queueBytes`. Omitted parameters follow the other links, so `{}` removes the override',
   apply: ({ network }, action) => eachLink(action, (from, to) => network.setLink(from, to, action.settings)),
   restores: ({ network, endpoints: all }) =>
     network.hasOwnSettings() ? [{ kind: 'link', from: all, to: all, settings: {} }] : [],
   describe: (action, nameOf) => {
     const settings = describeSettings(action.settings);
     return settings.length === 0
-      ? msg('fault/link-usual', 'links {links}: as all others', { links: describeLinks(action, nameOf) })
+      ? msg('fault/link-usual', 'links {links}: no overrides', { links: describeLinks(action, nameOf) })
       : msg('fault/link', 'links {links}: {settings}', { links: describeLinks(action, nameOf), settings });
   },
   flag: ([action], nameOf) => {
     const settings = describeSettings(action.settings);
     return settings.length === 0
-      ? flagOf(
-          msg('fault/link-usual-flag', 'links {arrow} are as all others', { arrow: arrow(action, nameOf) }),
-          msg('fault/link-usual-short', 'usual links'),
+      ? faultLabel(
+          msg('fault/link-usual-flag', 'links {arrow} have no overrides', { arrow: arrow(action, nameOf) }),
+          msg('fault/link-usual-short', 'no overrides'),
         )
-      : flagOf(
+      : faultLabel(
           msg('fault/link-flag', 'links {arrow}: {settings}', { arrow: arrow(action, nameOf), settings }),
           settings[0],
         );
@@ -517,8 +523,9 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
   },
   verbs: {
     /**
-     * Gives these directed links settings of their own, in place of those they had: what is left out is as on all other links, so `{}`
-     * ends all. Chances are per message, in parts per 10,000; delays in ms.
+     * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters
+     * follow the other links, so `{}` removes the override. Probabilities are per message, in parts per
+     * 10,000. Delays are in ms.
      */
     link(this: VerbHost, from: MachineList, to: MachineList, change: LinkChange): void {
       checkInput(linkChange, change, 'link');
@@ -548,7 +555,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
 });
 
 const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanoseconds })({
-  does: 'what is sent on these links arrives when the time is over, in its order; 0 ends it',
+  does: 'delays messages on these links until `forNs` has passed, then delivers them. 0 ends the clog',
   apply: ({ network, nowNs }, action) =>
     eachLink(action, (from, to) => network.clog(from, to, nowNs + action.forNs)),
   restores: ({ network, nowNs, endpoints: all }) =>
@@ -558,18 +565,18 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
       ? msg('fault/unclog', 'unclog the links {links}', { links: describeLinks(action, nameOf) })
       : msg('fault/clog', 'clog the links {links}: nothing arrives for {time}', {
           links: describeLinks(action, nameOf),
-          time: milliseconds(action.forNs),
+          time: formatMilliseconds(action.forNs),
         }),
   flag: ([action], nameOf) =>
     action.forNs === 0
-      ? flagOf(
-          msg('fault/unclog-flag', 'links {arrow} are clogged no more', { arrow: arrow(action, nameOf) }),
+      ? faultLabel(
+          msg('fault/unclog-flag', 'links {arrow} are unclogged', { arrow: arrow(action, nameOf) }),
           msg('fault/unclog-short', 'unclog'),
         )
-      : flagOf(
+      : faultLabel(
           msg('fault/clog-flag', 'links {arrow} are clogged for {time}', {
             arrow: arrow(action, nameOf),
-            time: durationText(action.forNs),
+            time: formatShortDuration(action.forNs),
           }),
           msg('fault/clog-short', 'clog'),
         ),
@@ -578,7 +585,7 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
   line: (action, literal) =>
     `clog(${literal(action.from)}, ${literal(action.to)}, ${action.forNs / nsPerMs})`,
   verbs: {
-    /** Delays everything on these directed links: what is sent from now on arrives when the time is over, in its order. */
+    /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
     clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
       checkArguments('clog', { forMs }, { forMs: aDuration });
       this.inject({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });
@@ -596,4 +603,4 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
       : [],
 });
 
-export const networkFaults = [cut, hold, letThrough, mend, heal, links, link, clog] as const;
+export const networkFaults = [partition, hold, letThrough, release, heal, links, link, clog] as const;

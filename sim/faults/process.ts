@@ -1,24 +1,26 @@
 /**
- * Faults of processes: power loss, SIGKILL, SIGTERM, pause and restart.
+ * Process faults:
  *
- * A power loss ends the process at once and leaves of the un-synced writes what `mode` says. SIGTERM ends it when everything is on its disk.
- * SIGKILL ends it at once, and the next one finds in the page cache what a later power loss may still take.
- * A paused process keeps its place: what comes meanwhile is handled when it goes on, in order.
+ * - Power loss ends the process at once. `mode` decides which unsynced writes survive.
+ * - SIGTERM ends the process after it has synced everything.
+ * - SIGKILL ends the process at once. The page cache survives, so the next process sees unsynced writes that
+ *   a later power loss can still drop.
+ * - A pause queues the process's events. They are handled in order when it resumes.
  */
 import * as z from 'zod';
 import { msg } from '../base/message.ts';
 import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
-import { type DiskView, fault, flagOf, namesIn, type Target, type VerbHost } from './fault.ts';
+import { type DiskView, fault, faultLabel, namesIn, type MenuTarget, type VerbHost } from './fault.ts';
 import { aMachine, checkArguments, type MachineRef } from './fields.ts';
 
-const crashed = {
+const crashModeDescriptions = {
   keep: msg('fault/unsynced-kept', 'unsynced writes survive'),
   drop: msg('fault/unsynced-lost', 'unsynced writes are lost'),
   tear: msg('fault/unsynced-torn', 'unsynced writes are torn'),
   random: msg('fault/unsynced-random', 'unsynced writes are kept, lost or torn'),
 } as const satisfies Readonly<Record<CrashMode, object>>;
 
-const crashModes = Object.keys(crashed) as CrashMode[];
+const crashModes = Object.keys(crashModeDescriptions) as CrashMode[];
 export const aCrashMode = z.enum(crashModes);
 
 /** Whether a power loss would change the disk. A machine keeps its page cache when its process ends. */
@@ -26,13 +28,13 @@ function hasVolatileState(disk: DiskView): boolean {
   return disk.hasUnsynced() || disk.hidesLoss;
 }
 
-/** The member that was pointed at, if its process runs or is paused; else 0. */
-export function runningOf(target: Target): number {
+/** Returns the selected member if its process is running or paused, and 0 otherwise. */
+export function runningOf(target: MenuTarget): number {
   return target.kind === 'member' && target.life !== 'down' ? target.member : 0;
 }
 
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
-  does: 'power loss: the process is gone at once; `mode` decides about un-synced writes. `keep` makes them durable, so it is not SIGKILL: that is `kill`. With `closes`, peers see its connections close',
+  does: 'power loss: the process ends at once, and `mode` decides which unsynced writes survive. `keep` makes them all durable, unlike SIGKILL (`kill`). With `closes`, peers see the connections close',
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     const { disk, isUp, booting } = machine;
@@ -42,13 +44,13 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   describe: (action, nameOf) =>
     msg('fault/crash', 'crash {machine}, {outcome}', {
       machine: nameOf(action.member),
-      outcome: crashed[action.mode],
+      outcome: crashModeDescriptions[action.mode],
     }),
   flag: (actions, nameOf) => {
     const [{ mode }] = actions;
     const outcome =
-      mode === 'random' ? msg('fault/unsynced-some', 'some unsynced writes survive') : crashed[mode];
-    return flagOf(
+      mode === 'random' ? msg('fault/unsynced-some', 'some unsynced writes survive') : crashModeDescriptions[mode];
+    return faultLabel(
       msg('fault/crash-flag', 'crash {machines}: {outcome}', { machines: namesIn(actions, nameOf), outcome }),
       msg('fault/crash-short', 'crash {machines}', { machines: namesIn(actions, nameOf) }),
     );
@@ -58,7 +60,12 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   line: (action, literal) =>
     `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
   verbs: {
-    /** Power loss. For SIGKILL, use `kill`. On a disk that has lied nothing is torn: half of a database that was never durable is a wrong state, not an old one. */
+    /**
+     * Simulates a power loss. For SIGKILL, use `kill`.
+     *
+     * If the disk has lied about a sync, unsynced writes are dropped instead of torn. Tearing them would
+     * leave a corrupt database, while a lying disk is only meant to leave a stale one.
+     */
     crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
       if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
@@ -85,8 +92,11 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
 });
 
 const restart = fault('restart', { member: aMachine })({
-  does: 'starts the process 20 ms later, from what its disk has',
-  /** A page cache that hides a loss, and an empty disk, make a member forget what it acknowledged. */
+  does: 'starts the process 20 ms later, from the contents of its disk',
+  /**
+   * A member loses acknowledged data if it starts on an empty disk, or on a page cache that hides a failed
+   * sync.
+   */
   harms(world, action) {
     const { disk, isUp, booting } = world.machine(action.member);
     if (isUp || booting) return null;
@@ -101,13 +111,13 @@ const restart = fault('restart', { member: aMachine })({
   },
   describe: (action, nameOf) => msg('fault/restart', 'restart {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(msg('fault/restart-flag', 'restart {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: namesIn(actions, nameOf) })),
   repairs: () => true,
   line: (action) => `restart(${action.member})`,
   verbs: {
     /**
-     * Starts a member that is down. False if it must stay down: its disk is empty. If a failed sync left lies in the page cache, the
-     * machine is switched off and on before.
+     * Starts a machine that is down. Returns false if the fault atlas vetoes the start, as it may for a wiped
+     * disk. If the page cache still serves data from a failed sync, the machine is power-cycled first.
      */
     restart(this: VerbHost, member: MachineRef): boolean {
       if (this.isUp(member)) return true;
@@ -122,14 +132,14 @@ const restart = fault('restart', { member: aMachine })({
 });
 
 const pause = fault('pause', { member: aMachine })({
-  does: 'the process stops; what comes meanwhile waits. Its disk goes on',
+  does: 'pauses the process and queues its events. Its disk keeps working',
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     if (machine.acceptsSignals && !machine.paused) machine.pause(cause);
   },
   describe: (action, nameOf) => msg('fault/pause', 'pause {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(msg('fault/pause-flag', 'pause {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `pause(${action.member})`,
   verbs: {
     pause(this: VerbHost, member: MachineRef): void {
@@ -143,14 +153,14 @@ const pause = fault('pause', { member: aMachine })({
 });
 
 const resume = fault('resume', { member: aMachine })({
-  does: 'the process goes on; what came meanwhile is handled now, in order',
+  does: 'resumes the process, which handles the queued events in order',
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     if (machine.paused) machine.resume(cause);
   },
   describe: (action, nameOf) => msg('fault/resume', 'resume {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(msg('fault/resume-flag', 'resume {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: namesIn(actions, nameOf) })),
   repairs: () => true,
   line: (action) => `resume(${action.member})`,
   verbs: {
@@ -165,15 +175,15 @@ const resume = fault('resume', { member: aMachine })({
 });
 
 const stop = fault('stop', { member: aMachine })({
-  does: 'SIGTERM: the process ends when everything is on its disk (row `stopped`)',
+  does: 'SIGTERM: the process exits after syncing everything (trace event `stopped`)',
   permits: (world, action) => world.machine(action.member).acceptsSignals,
   apply: (world, action, cause) => world.machine(action.member).terminate(cause),
-  describe: (action, nameOf) => msg('fault/stop', 'ask {machine} to end', { machine: nameOf(action.member) }),
+  describe: (action, nameOf) => msg('fault/stop', 'stop {machine} gracefully', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `stop(${action.member})`,
   verbs: {
-    /** Asks the member's process to end (SIGTERM); it does when everything is on its disk. False if it does not run. */
+    /** Sends SIGTERM: the process exits after syncing everything. Returns false if it is not running. */
     stop(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'stop', member });
     },
@@ -187,15 +197,18 @@ const stop = fault('stop', { member: aMachine })({
 });
 
 const kill = fault('kill', { member: aMachine })({
-  does: 'SIGKILL: un-synced writes stay un-synced',
+  does: 'SIGKILL: unsynced writes stay in the page cache',
   permits: (world, action) => world.machine(action.member).acceptsSignals,
-  apply: (world, action, cause) => world.machine(action.member).endAtOnce(cause),
+  apply: (world, action, cause) => world.machine(action.member).kill(cause),
   describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
-    flagOf(msg('fault/kill-flag', 'kill {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `kill(${action.member})`,
   verbs: {
-    /** Ends the member's process at once; its machine goes on. False if it does not run. */
+    /**
+     * Sends SIGKILL: the process ends at once and the machine keeps running. Returns false if the process is
+     * not running.
+     */
     kill(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'kill', member });
     },
@@ -214,6 +227,6 @@ const kill = fault('kill', { member: aMachine })({
   },
 });
 
-/** In the order in which lists of all kinds name them. */
+/** The two lists are separate so that `genericFaults` can order them around the network faults. */
 export const lifeFaults = [crash, restart, pause, resume] as const;
 export const endFaults = [stop, kill] as const;

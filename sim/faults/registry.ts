@@ -1,6 +1,7 @@
 /**
- * Looks up faults by kind, to validate, describe and shrink them. A registry has the generic faults and those of
- * some services. It can still describe other kinds, from the descriptions that their run recorded.
+ * Looks up fault types by kind, to validate, describe and shrink faults. A registry has the generic fault
+ * types and those of some services. For any other kind, it falls back on the description that the run
+ * recorded.
  */
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
@@ -8,18 +9,18 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { clockFaults } from './clock.ts';
 import { diskFaultRecords } from './disk.ts';
-import { type AnyAction, type AnyFaultType, flagOf, type FlagWords, type NameOf, type Target } from './fault.ts';
+import { type AnyAction, type AnyFaultType, faultLabel, type FaultLabel, type NameOf, type MenuTarget } from './fault.ts';
 import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
-import { genericFaults, type ScheduledFault, type FaultAction, shortMoment } from './schedule.ts';
+import { genericFaults, type ScheduledFault, type FaultAction, formatShortTime } from './schedule.ts';
 import { networkFaults } from './network.ts';
 
-/** A service, as far as its faults are concerned. */
+/** The part of a service that declares its fault types. */
 export interface FaultSource {
   readonly kind: string;
   readonly faults?: readonly AnyFaultType[];
 }
 
-/** What is needed of a run to describe its faults. */
+/** The parts of a run that are needed to describe its faults. */
 export interface FaultNames {
   readonly lanes: readonly Lane[];
   readonly faultDescriptions?: Readonly<Record<string, string>>;
@@ -58,7 +59,7 @@ export function faultsOf({
 /** A set of faults with distinct kinds. */
 export class FaultRegistry {
   private readonly byKind = new Map<string, AnyFaultType>(genericFaults.map((each) => [each.kind, each]));
-  /** The kinds of the services that have each fault. Generic faults are absent. */
+  /** For each fault kind, the kinds of the services that define it. Generic faults have no entry. */
   private readonly owners = new Map<string, readonly string[]>();
 
   constructor(services: readonly FaultSource[] = []) {
@@ -87,7 +88,10 @@ export class FaultRegistry {
     return this.byKind.get(kind);
   }
 
-  /** Whether it works on any machine. `only` names raft's message types, so it does not. */
+  /**
+   * Whether the action works on any machine. An action with `only` does not, because it names raft message
+   * types.
+   */
   isGeneric(action: FaultAction): boolean {
     return (
       this.byKind.has(action.kind) &&
@@ -98,7 +102,10 @@ export class FaultRegistry {
 
   // --- validation
 
-  /** Returns the action's fault. Throws UsageError unless it is well-formed and names only what the run has. */
+  /**
+   * Returns the action's fault type. Throws UsageError if the action is malformed or names a machine that the
+   * run does not have.
+   */
   checkAction({ kind, ...values }: AnyAction, lanes: readonly Lane[], subject: string): AnyFaultType {
     const known = this.byKind.get(kind);
     if (known === undefined)
@@ -132,7 +139,9 @@ export class FaultRegistry {
     return (entries as readonly ScheduledFault[]).toSorted((a, b) => a.atNs - b.atNs);
   }
 
-  /** Validates a trace file's faults. Unknown kinds pass, because they can still be shown. Throws UsageError. */
+  /**
+   * Validates a trace file's faults. Unknown kinds pass, because they can still be shown. Throws UsageError.
+   */
   checkRecorded({
     faultSchedule,
     lanes,
@@ -143,7 +152,7 @@ export class FaultRegistry {
     );
   }
 
-  /** Returns the action in the text of an `fault` event, or null if it is malformed. */
+  /** Parses the action in the text of a `fault` event. Returns null if it is malformed. */
   actionIn(text: string): FaultAction | null {
     try {
       const action = JSON.parse(text) as FaultAction;
@@ -160,7 +169,7 @@ export class FaultRegistry {
 
   // --- descriptions
 
-  /** `crash n2, unsynced writes are lost`. */
+  /** Describes an action: `crash n2, unsynced writes are lost`. */
   describe(action: AnyAction, { lanes, faultDescriptions }: FaultNames): StructuredMessage {
     return (
       this.find(action)?.describe(action, namesOf(lanes)) ??
@@ -168,38 +177,44 @@ export class FaultRegistry {
     );
   }
 
-  /** `at 2.541 s  crash n2, unsynced writes are lost`. */
+  /** Describes a scheduled fault: `at 2.541 s  crash n2, unsynced writes are lost`. */
   describeTimed(entry: ScheduledFault, run: FaultNames): StructuredMessage {
     return msg('fault/timed', 'at {time}  {fault}', {
-      time: shortMoment(entry.atNs),
+      time: formatShortTime(entry.atNs),
       fault: this.describe(entry, run),
     });
   }
 
-  /** Labels simultaneous actions for the timeline: `cut n1 | n2 n3`. Only those of the first one's kind count. */
-  flag(actions: readonly FaultAction[], run: FaultNames): FlagWords {
+  /**
+   * Labels simultaneous actions for the timeline: `partition n1 | n2 n3`. Actions of a different kind than
+   * the first are ignored.
+   */
+  flag(actions: readonly FaultAction[], run: FaultNames): FaultLabel {
     const alike = actions.filter(({ kind }) => kind === actions[0]?.kind) as [FaultAction];
     return (
       this.find(alike[0])?.flag?.(alike, namesOf(run.lanes)) ??
-      flagOf(
+      faultLabel(
         verbatim(alike.map((each) => this.describe(each, run).message).join('; ')),
         verbatim(alike[0].kind),
       )
     );
   }
 
-  /** Whether it ends another fault. */
+  /** Whether the action ends another fault. */
   isRepair(action: FaultAction): boolean {
     return this.find(action)?.repairs?.(action) ?? false;
   }
 
-  /** Whether it is a client's request, which breaks nothing. */
+  /** Whether the action is a client's request, which breaks nothing. */
   isRequest(action: FaultAction): boolean {
     return this.find(action)?.isRequest ?? false;
   }
 
-  /** Lists what each fault offers for a target. The caller filters by `isGeneric` for other services' machines. */
-  menu(target: Target): MenuItem[] {
+  /**
+   * Lists what each fault offers for a target. The caller filters by `isGeneric` for other services'
+   * machines.
+   */
+  menu(target: MenuTarget): MenuItem[] {
     return this.all.flatMap((each) => {
       const family =
         target.kind === 'member'
@@ -217,14 +232,14 @@ export class FaultRegistry {
 
   // --- shrinking
 
-  /** Simpler forms of an action, the simplest first. */
+  /** Returns simpler variants of an action, simplest first. */
   shrinkCandidates(action: FaultAction): readonly FaultAction[] {
     return (this.find(action)?.shrink?.(action) ?? []) as readonly FaultAction[];
   }
 
   /**
-   * Translates a fault schedule to new numbers of endpoints and, if given, of clients among themselves. A fault
-   * that concerns only machines without a new number is left out.
+   * Renumbers the endpoints in a fault schedule, and the clients if `clients` is given. A fault is dropped if
+   * none of the machines in one of its fields has a new number.
    */
   renumbered(
     schedule: readonly ScheduledFault[],
@@ -249,7 +264,7 @@ function namesOf(lanes: readonly Lane[]): NameOf {
   return (endpoint) => lanes[endpoint]?.name ?? `#${endpoint}`;
 }
 
-/** What a reference may name, each with the number that stands for it. */
+/** Lists the machines or clients that a reference may name, with their numbers. */
 function choicesFor(
   target: ReferenceTarget,
   lanes: readonly Lane[],

@@ -1,29 +1,32 @@
-/** The generic faults, and the type of a fault schedule's entries. Nothing else changes a run's world. */
+/**
+ * The generic fault types, and the type of a fault schedule's entries. A nemesis affects a run only through
+ * its fault schedule.
+ */
 import * as z from 'zod';
 import { msg, verbatim } from '../base/message.ts';
 import { clockFaults } from './clock.ts';
 import { diskFaultRecords } from './disk.ts';
-import { type AnyAction, fault, flagOf } from './fault.ts';
+import { type AnyAction, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
 import { networkFaults } from './network.ts';
 import { endFaults, lifeFaults } from './process.ts';
 
-// What a story says and reaches is part of the list, so that a replay says and reaches it, too.
+// A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
-  does: "changes nothing: a story's words",
+  does: "has no effect: adds a script's note to the timeline",
   isAnnotation: true,
-  apply: (world, action) => world.say('note', action.text),
+  apply: (world, action) => world.annotate('note', action.text),
   describe: ({ text }) => msg('fault/note', 'note: {text}', { text }),
-  flag: ([{ text }]) => flagOf(verbatim(text)),
+  flag: ([{ text }]) => faultLabel(verbatim(text)),
   line: (action, literal) => `note(${literal(action.text)})`,
 });
 
 const goal = fault('goal', { goal: z.string() })({
-  does: 'changes nothing: a goal that the story has reached',
+  does: 'has no effect: records that the script reached a goal',
   isAnnotation: true,
   apply: (world, action) => world.reached(action.goal),
   describe: (action) => msg('fault/goal', 'goal: {goal}', { goal: action.goal }),
-  flag: ([action]) => flagOf(verbatim(action.goal)),
+  flag: ([action]) => faultLabel(verbatim(action.goal)),
   line: (action, literal) => `reached(${literal(action.goal)})`,
 });
 
@@ -39,8 +42,8 @@ export const genericFaults = [
 ] as const;
 
 /**
- * The faults that the compiler knows. A service adds its own by augmenting this interface. At run time a fault
- * schedule may also contain other kinds, so code must not assume that it has handled them all.
+ * The fault types that are known at compile time. A service adds its own by augmenting this interface. At run
+ * time a fault schedule may also contain other kinds, so code must not assume that it has handled them all.
  */
 export interface KnownFaults {
   readonly generic: typeof genericFaults;
@@ -53,18 +56,18 @@ type ActionIn<Of> = Of extends {
   ? ActionOf<Kind, Names>
   : never;
 
-/** What is done, without its time. */
+/** A fault of a known kind, without its time. */
 export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
 
-/** A fault as data: an entry of a run's list. */
+/** One entry of a fault schedule: a fault and the time at which it is injected. */
 export type ScheduledFault = { readonly atNs: number } & FaultAction;
 
-/** When something happened, to the millisecond: `2.541 s`. Checkers' sentences are more exact (sim/base/moment_text.ts). */
-export function shortMoment(atNs: number): string {
+/** Formats a time to the millisecond: `2.541 s`. Checkers' messages use a more precise format. */
+export function formatShortTime(atNs: number): string {
   return `${(atNs / 1e9).toFixed(3)} s`;
 }
 
-/** It only says something: nothing is different without it. */
+/** Whether the action only annotates the run and has no effect on it. */
 export function isAnnotation({ kind }: AnyAction): boolean {
   return genericFaults.some((each) => each.kind === kind && each.isAnnotation === true);
 }

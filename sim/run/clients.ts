@@ -1,6 +1,7 @@
 /**
- * The workload's clients, unless the primary service brings its own. Each is a machine that runs one script, so
- * faults apply to it. Its operations form the history that the scenario's `model` checks.
+ * The default workload clients, used unless the primary service provides its own. Each client is a machine
+ * that runs one script, so faults apply to it. Client operations form the history that the scenario's `model`
+ * checks.
  *
  *     client    invoke, requestSend ---+                                +--> responseDeliver, return
  *     machine                          +--> requestDeliver, responseSend
@@ -28,38 +29,50 @@ import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts'
 import { type ProcessHost, ProcessMachine } from './process.ts';
 import type { World } from './world.ts';
 
-/** What a workload script uses: `const answer = yield* client.ask(1, { get: 'x' })`. */
+/** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
 export interface Client {
-  /** From 1. */
+  /** The client's number, starting at 1. */
   readonly number: number;
   /** The members of the primary service: 1, 2, ... */
   readonly members: readonly number[];
   readonly random: RandomStream;
   /** True when the script should finish. Only with `windDownMs`. */
   readonly over: boolean;
-  /** Sends a request to a process's `onRequest`. `to` is one of `members`, or any machine's name. */
-  readonly ask: (to: number | string, request: unknown, options?: AskOptions) => Script<Answer>;
-  /** Sends an HTTP request (default GET). A model gets an `HttpRequest` as input and an `HttpResponse` as output. */
-  readonly fetch: (url: string, options?: FetchOptions) => Script<Answer<HttpResponse>>;
+  /**
+   * Sends a request to a process's `onRequest`. `to` is one of `members`, or any machine's name. Throws
+   * ProgramError if `to` is not exactly one machine, or if the request is not plain data.
+   */
+  readonly request: (to: number | string, request: unknown, options?: RequestOptions) => Script<RequestResult>;
+  /**
+   * Sends an HTTP request (default GET). A model gets an `HttpRequest` as input and an `HttpResponse` as
+   * output.
+   */
+  readonly fetch: (url: string, options?: FetchOptions) => Script<RequestResult<HttpResponse>>;
   readonly sleep: (ms: number) => Script;
   /** Records plain data for the scenario's checks. */
   readonly note: (topic: string, data: unknown) => void;
 }
 
-/** Options of one operation. */
-export interface AskOptions {
-  /** After this time the outcome is unknown (default 1000). */
+/** Options of `client.request`. */
+export interface RequestOptions {
+  /** The timeout in virtual milliseconds, after which the outcome is unknown (default 1000). */
   readonly timeoutMs?: number;
-  /** False keeps it out of the history, for requests such as "who is the leader?" (default true). */
-  readonly judged?: boolean;
+  /**
+   * Whether the operation is added to the history (default true). Use false for requests such as leader
+   * discovery.
+   */
+  readonly inHistory?: boolean;
 }
 
 /** Options of `client.fetch`. */
-export interface FetchOptions extends AskOptions, Partial<Omit<HttpRequest, 'url'>> {}
+export interface FetchOptions extends RequestOptions, Partial<Omit<HttpRequest, 'url'>> {}
 
-/** `refused`: it certainly had no effect. `unknown`: it timed out, and may have had one or may still have one. */
-export type Answer<Value = unknown> =
-  | { readonly status: 'ok'; readonly answer: Value }
+/**
+ * The outcome of a request. `refused` means that it certainly had no effect. `unknown` means that it timed
+ * out, and may have taken effect or may still do so.
+ */
+export type RequestResult<Value = unknown> =
+  | { readonly status: 'ok'; readonly response: Value }
   | { readonly status: 'refused' }
   | { readonly status: 'unknown' };
 
@@ -72,7 +85,9 @@ export interface ClientPool<ScriptClient> {
   readonly unscriptedOperations?: readonly number[];
   /** Starts each client's script. */
   start(workload: (client: ScriptClient, number: number) => Script): void;
-  /** Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`. */
+  /**
+   * Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`.
+   */
   finish(windDownMs: number): boolean;
   /** Whether any script did more than sleep. */
   hasRequested(): boolean;
@@ -83,14 +98,14 @@ export interface ClientPool<ScriptClient> {
 const progress: Property = {
   id: 'workload/progress',
   guarantee:
-    'When all faults have ended, every client gets an answer within a bounded virtual time (liveness).',
+    'When all faults have ended, every client gets a response within a bounded virtual time (liveness).',
 };
 const progressMs = 20_000;
-const askOptions = z.strictObject({
+const requestOptions = z.strictObject({
   timeoutMs: z.number().min(0).optional(),
-  judged: z.boolean().optional(),
+  inHistory: z.boolean().optional(),
 });
-const fetchOptions = askOptions
+const fetchOptions = requestOptions
   .extend({ method: z.string(), headers: z.record(z.string(), z.string()), body: z.string() })
   .partial();
 
@@ -98,29 +113,32 @@ const fetchOptions = askOptions
 interface PendingOperation {
   readonly id: number;
   readonly event: number;
-  readonly complete: (answer: Answer) => void;
+  readonly complete: (result: RequestResult) => void;
 }
 
 /** What a script yields to perform an operation. */
 interface OperationWait {
-  readonly kind: 'ask';
+  readonly kind: 'operation';
   readonly input: unknown;
-  readonly options: AskOptions;
+  readonly options: RequestOptions;
   /** It may return a function that cleans up when the operation ends. */
   readonly send: (host: ProcessHost, operation: PendingOperation) => (() => void) | void;
 }
 
-function* perform<Value>(wait: OperationWait): Script<Answer<Value>> {
-  return (yield { ...wait }) as Answer<Value>;
+function* perform<Value>(wait: OperationWait): Script<RequestResult<Value>> {
+  return (yield { ...wait }) as RequestResult<Value>;
 }
 
 /** One client's state, which outlives its processes. */
 interface ClientState {
-  /** Its process id in the history. It gets a new one whenever an operation may still be pending. */
+  /**
+   * The client's process id in the history. The client gets a new id whenever an operation may still be
+   * pending.
+   */
   process: number;
   isFinished: boolean;
-  /** Since the faults were healed. */
-  hasAnswer: boolean;
+  /** Whether the client has received a response since the faults were healed. */
+  hasResponse: boolean;
   /** When its last operation ended, or Infinity while one is pending. */
   busyUntilNs: number;
 }
@@ -146,7 +164,7 @@ export class ScriptClients implements ClientPool<Client> {
     this.states = Array.from({ length: world.sizes.clients }, (_, i) => ({
       process: i + 1,
       isFinished: false,
-      hasAnswer: false,
+      hasResponse: false,
       busyUntilNs: 0,
     }));
     this.machines = this.states.map((state, i) => {
@@ -174,8 +192,8 @@ export class ScriptClients implements ClientPool<Client> {
     if (this.workload === null) return false;
     const { states, world } = this;
     const startNs = world.scheduler.nowNs;
-    for (const state of states) state.hasAnswer = false;
-    const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasAnswer;
+    for (const state of states) state.hasResponse = false;
+    const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasResponse;
     world.run(world.scheduler.nowNs + progressMs * nsPerMs, () => !states.some(isWaiting));
     // A client that only slept was not waiting for the system.
     const clients = states.flatMap((state, i) =>
@@ -187,7 +205,7 @@ export class ScriptClients implements ClientPool<Client> {
         progress,
         msg(
           'workload/no-response',
-          '{clients} got no answer within {seconds} s after all faults had ended',
+          '{clients} got no response within {seconds} s after all faults had ended',
           fields,
         ),
       );
@@ -217,11 +235,11 @@ export class ScriptClients implements ClientPool<Client> {
       get over() {
         return isOver();
       },
-      ask: (to, request, options = {}) => {
-        checkInput(askOptions, options, 'client.ask()');
+      request: (to, request, options = {}) => {
+        checkInput(requestOptions, options, 'client.request()');
         const [server, input] = [this.serverAt(to), copyData(request, 'a request')];
         return perform({
-          kind: 'ask',
+          kind: 'operation',
           input,
           options,
           send: (host, operation) => sendRequest(host, server, input, operation),
@@ -237,14 +255,14 @@ export class ScriptClients implements ClientPool<Client> {
         };
         const send: OperationWait['send'] = (host, { event, complete }) => {
           host.machine.cause = event;
-          return sendHttp(host, input, (answer) =>
-            complete(typeof answer === 'string' ? { status: answer } : { status: 'ok', answer }),
+          return sendHttp(host, input, (response) =>
+            complete(typeof response === 'string' ? { status: response } : { status: 'ok', response }),
           );
         };
-        return perform({ kind: 'ask', input, options, send });
+        return perform({ kind: 'operation', input, options, send });
       },
       sleep,
-      note: (topic, data) => world.noteOf(number, topic, copyData(data, 'a note')),
+      note: (topic, data) => world.addClientNote(number, topic, copyData(data, 'a note')),
     };
   }
 
@@ -254,7 +272,7 @@ export class ScriptClients implements ClientPool<Client> {
     const server = this.world.endpoints[number];
     if (server instanceof ProcessMachine && others.length === 0) return server as ProcessMachine;
     throw new ProgramError(
-      `ask: there is no member ${to}: use 1 to ${this.members.length}, or one machine's name`,
+      `request: there is no member ${to}: use 1 to ${this.members.length}, or one machine's name`,
     );
   }
 
@@ -270,7 +288,7 @@ export class ScriptClients implements ClientPool<Client> {
       if (isSleep(wait) || isUntil(wait))
         host.setTimer(wakeDelayNs(wait), () => proceed(runner.wake(scheduler.nowNs)));
       else if (isOperationWait(wait))
-        this.invoke(host, state, wait, (answer) => proceed(runner.resume(scheduler.nowNs, answer)));
+        this.invoke(host, state, wait, (result) => proceed(runner.resume(scheduler.nowNs, result)));
       else
         throw new ProgramError(
           `a workload yields ${dataText(wait.kind)}: use yield* with the client's methods`,
@@ -284,16 +302,16 @@ export class ScriptClients implements ClientPool<Client> {
     host: ProcessHost,
     state: ClientState,
     wait: OperationWait,
-    then: (answer: Answer) => void,
+    then: (result: RequestResult) => void,
   ): void {
     const { trace, scheduler, counts } = this.world;
     const {
       input,
-      options: { judged = true, timeoutMs = 1000 },
+      options: { inHistory = true, timeoutMs = 1000 },
     } = wait;
     const { number: lane, cause } = host.machine;
     const id = this.world.nextOperationId();
-    const text = trace.string(JSON.stringify({ kind: 'other', words: dataText(input) }));
+    const text = trace.string(JSON.stringify({ kind: 'other', description: dataText(input) }));
     const event = trace.add(
       Kind.invoke,
       lane,
@@ -312,11 +330,11 @@ export class ScriptClients implements ClientPool<Client> {
       callSequence: this.sequence++,
     };
     const index = this.operations.length;
-    if (judged)
+    if (inHistory)
       this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
     let isPending = true;
     state.busyUntilNs = Infinity;
-    const complete = (answer: Answer): void => {
+    const complete = (result: RequestResult): void => {
       if (!isPending || host.hasEnded) return;
       isPending = false;
       state.busyUntilNs = scheduler.nowNs;
@@ -324,13 +342,13 @@ export class ScriptClients implements ClientPool<Client> {
       host.enter(trace.length - 1, () => {
         // To a model, undefined means that the response is unknown, which would excuse anything.
         const outcome =
-          answer.status === 'ok'
-            ? { status: answer.status, output: copyData(answer.answer) ?? null }
-            : { status: answer.status === 'refused' ? ('fail' as const) : answer.status };
+          result.status === 'ok'
+            ? { status: result.status, output: copyData(result.response) ?? null }
+            : { status: result.status === 'refused' ? ('fail' as const) : result.status };
         const returned = { ...call, returnNs: scheduler.nowNs, returnSequence: this.sequence++, outcome };
-        if (judged) this.operations[index] = returned;
+        if (inHistory) this.operations[index] = returned;
         counts.operations[outcome.status]++;
-        const words = answer.status === 'ok' ? dataText(answer.answer) : answer.status;
+        const description = result.status === 'ok' ? dataText(result.response) : result.status;
         trace.add(
           Kind.return,
           lane,
@@ -338,12 +356,12 @@ export class ScriptClients implements ClientPool<Client> {
           id,
           statusNames.indexOf(outcome.status),
           0,
-          trace.string(JSON.stringify({ words })),
+          trace.string(JSON.stringify({ description })),
         );
-        state.hasAnswer ||= answer.status === 'ok';
-        // Under sequential consistency a client's own order binds it even after an unknown outcome.
-        if (answer.status === 'unknown' && !this.isSequential) state.process += this.states.length;
-        then(answer);
+        state.hasResponse ||= result.status === 'ok';
+        // Under sequential consistency, a client's program order still applies after an unknown outcome.
+        if (result.status === 'unknown' && !this.isSequential) state.process += this.states.length;
+        then(result);
       });
     };
     host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));
@@ -352,7 +370,7 @@ export class ScriptClients implements ClientPool<Client> {
 }
 
 function isOperationWait(wait: { readonly kind: string }): wait is OperationWait {
-  return wait.kind === 'ask';
+  return wait.kind === 'operation';
 }
 
 /** Carries a request to a process's `onRequest`, and its response back. Neither is ever duplicated. */
@@ -384,8 +402,8 @@ function sendRequest(
   };
   carry('request', machine.number, server.number, operation.event, (event) => {
     const { host, process } = server;
-    const reply = (answer: Answer, cause: number): void =>
-      carry('response', server.number, machine.number, cause, () => operation.complete(answer));
+    const reply = (result: RequestResult, cause: number): void =>
+      carry('response', server.number, machine.number, cause, () => operation.complete(result));
     if (host === null || process?.onRequest === undefined) return reply({ status: 'refused' }, event);
     let hasResponded = false;
     const respond = (response: unknown): void => {
@@ -394,7 +412,7 @@ function sendRequest(
       reply(
         response === refused
           ? { status: 'refused' }
-          : { status: 'ok', answer: copyData(response, 'an answer') },
+          : { status: 'ok', response: copyData(response, 'a response') },
         server.cause,
       );
     };

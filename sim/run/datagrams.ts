@@ -1,15 +1,19 @@
-/** Datagrams of plain data over the world's links. They can be lost, held, delayed, duplicated and reordered. */
+/**
+ * Datagrams of plain data over the world's links. They can be lost, held, delayed, duplicated and reordered.
+ */
 import { dropReasons, Kind, logLevelNames } from '../trace/kinds.ts';
 import type { DropReason } from '../world/network.ts';
 import type { VirtualMachine } from './machine.ts';
 import { type World, WorldEvent } from './world.ts';
 
-/** A simulated program misused its host. */
+/**
+ * Thrown when a simulated program misuses its host, for example by sending a value that is not plain data.
+ */
 export class ProgramError extends Error {
   override readonly name = 'ProgramError';
 }
 
-/** Something on its way from one endpoint to another. */
+/** A packet in transit between two endpoints. */
 export interface Datagram {
   readonly from: number;
   readonly to: number;
@@ -74,13 +78,16 @@ export function sendMessage(
 
 const nestingMax = 1000;
 
-/** A copy, as if it had gone over a wire: what the sender changes later changes nothing here. Throws ProgramError for what is no data. */
+/**
+ * Deep-copies plain data, as if it had been serialized. Throws ProgramError for functions, symbols, class
+ * instances and circular references.
+ */
 export function copyData(data: unknown, place = 'a message', depth = 0): unknown {
   if (typeof data !== 'object' || data === null) {
     if (typeof data !== 'function' && typeof data !== 'symbol') return data;
     throw new ProgramError(`${place}: expected data, got a ${typeof data}`);
   }
-  if (depth > nestingMax) throw new ProgramError(`${place}: it holds itself, or is nested too deeply`);
+  if (depth > nestingMax) throw new ProgramError(`${place}: it has a circular reference, or is nested too deeply`);
   if (data instanceof Uint8Array) return data.slice();
   if (Array.isArray(data)) return data.map((each) => copyData(each, place, depth + 1));
   if (data instanceof Set) return new Set([...data].map((each) => copyData(each, place, depth + 1)));
@@ -101,7 +108,7 @@ export function copyData(data: unknown, place = 'a message', depth = 0): unknown
 
 const numberBytes = 8;
 
-/** About what it would take on a wire. */
+/** Estimates the serialized size. */
 function bytesIn(data: unknown): number {
   if (typeof data === 'string') return data.length;
   if (typeof data !== 'object' || data === null) return numberBytes;
@@ -113,7 +120,7 @@ function bytesIn(data: unknown): number {
   return bytes;
 }
 
-/** What the timeline calls a message: its `type` or `kind`, if it has one. */
+/** Returns a message's name on the timeline: its `type` or `kind`, or the first word of a string. */
 function typeNameOf(data: unknown): string {
   if (typeof data === 'string') return data.split(' ', 1)[0] ?? '';
   if (typeof data !== 'object' || data === null) return 'message';

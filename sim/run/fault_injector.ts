@@ -1,9 +1,9 @@
 /**
  * The only way in which faults enter a world.
  *
- *     validate -> does it make sense now? -> does the disk policy allow it? -> record -> trace -> apply
+ *     validate -> applicable now? -> allowed by the disk policy? -> record -> trace -> apply
  *
- * A fault that is refused at either question leaves no mark, so a replay never sees it.
+ * A fault that is inapplicable or not allowed is not recorded, so a replay never sees it.
  */
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
@@ -22,10 +22,15 @@ import type { MachineGroup, World } from './world.ts';
 export interface FaultHooks<Verbs = unknown> {
   /** What the service's own faults receive as their first argument. */
   readonly faultContext?: unknown;
-  /** Its current members and leader (default: the machines that boot, and the status that their processes set). */
+  /**
+   * Its current members and leader (default: the machines that boot, and the status that their processes
+   * set).
+   */
   readonly groupView?: GroupView;
   readonly diskPolicy?: DiskPolicy;
-  /** It tags what it sends with raft's message types, so that `only` can select messages (default false). */
+  /**
+   * Whether the service tags its messages with raft's types, so that `only` can select them (default false).
+   */
   readonly hasTypedMessages?: boolean;
   /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
   verbs?(nemesis: Nemesis): Verbs;
@@ -136,7 +141,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       for (const action of each.restoresMachine?.(machine) ?? []) this.perform(action, false);
   }
 
-  /** How far the clocks were ever from the world's, in parts per million; a million too slow once one stood still. */
+  /**
+   * The largest clock drift of the run in each direction, in parts per million. A freeze counts as a million
+   * slow.
+   */
   get clocks(): { readonly fastestPpm: number; readonly slowestPpm: number } {
     const drifts = this.record.map((each) => (each.kind === 'clockDrift' ? each.ppm : 0));
     const froze = this.record.some(({ kind }) => kind === 'clockFreeze');
@@ -159,7 +167,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const text = JSON.stringify(action);
     if (owner !== undefined)
       this.descriptions.set(text, rules.describe(action, (each) => this.world.nameOf(each)).message);
-    rules.apply(context, action, rules.isAnnotation === true ? -1 : this.world.say('fault', text));
+    rules.apply(context, action, rules.isAnnotation === true ? -1 : this.world.addEvent('fault', text));
     return true;
   }
 
@@ -179,7 +187,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     return this.services.find(({ machines }) => machines.includes(machine))?.hooks;
   }
 
-  /** Checks what the lanes alone do not show. */
+  /**
+   * Validates a fault's targets against the services. The lanes alone do not show which service owns what.
+   */
   private checkTargets(action: AnyAction, subject: string): void {
     const owner = this.ownerOf(action);
     const selectsTypes = owner === undefined && 'only' in action && action.only !== undefined;
@@ -211,7 +221,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     };
     const isMember = (number: number): boolean =>
       members.includes(number) || this.machine(number).incarnation > 0;
-    const believesToLead = (number: number): boolean => statusOf(number)?.role === 'leader';
+    const believesItLeads = (number: number): boolean => statusOf(number)?.role === 'leader';
     const epochOf = (number: number): number => statusOf(number)?.epoch ?? 0;
     return {
       get members() {
@@ -222,9 +232,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       },
       leader: () =>
         machines
-          .filter((number) => believesToLead(number) && !this.machine(number).paused)
+          .filter((number) => believesItLeads(number) && !this.machine(number).paused)
           .sort((a, b) => epochOf(b) - epochOf(a) || a - b)[0] ?? 0,
-      believesToLead,
+      believesItLeads,
       isLearner: (number) => statusOf(number)?.role === 'learner',
     };
   }
@@ -251,14 +261,14 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void {
     const machine = this.machine(member);
-    // The rows that the disk writes now were caused by this, not by the machine's last input.
+    // Attribute the disk's next trace events to this fault, not to the machine's last input.
     machine.cause = cause;
     change(machine.disk);
     this.diskPolicy(member).changed?.(member);
   }
 
-  say(kind: 'note', text: string): void {
-    this.world.say(kind, text);
+  annotate(kind: 'note', text: string): void {
+    this.world.addEvent(kind, text);
   }
 
   reached(goal: string): void {

@@ -1,4 +1,6 @@
-/** Turns what a user's invariant or check returns or throws into violations. The user's text is never changed. */
+/**
+ * Turns what a user's invariant or check returns or throws into violations. The user's text is never changed.
+ */
 import { UsageError } from '../base/input.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
@@ -8,8 +10,8 @@ import type { LogRecord, Logs } from './logs.ts';
 import { discardPromise } from './process.ts';
 
 /**
- * The result of an invariant or a check. `true`, null and nothing pass. `false` and a message fail, and so does
- * throwing, as `expect` does. The `logs` of a message are shown as its evidence.
+ * The result of an invariant or a check. `true`, null and nothing pass. `false` and a message fail, and so
+ * does throwing, as `expect` does. The `logs` of a message are shown as its evidence.
  */
 export type Finding =
   | void
@@ -26,10 +28,11 @@ export interface Failure extends StructuredMessage, ViolationContext {}
 const evidenceMax = 6;
 
 /**
- * Asserts that no value occurs twice. It throws, so it counts whether or not the check returns its result.
+ * Asserts that no value occurs twice, comparing by JSON. With `field`, it compares that field of each log
+ * record. It throws on a duplicate or a missing value, so the check fails whether or not it returns the
+ * result.
  *
- * @example
- * check: ({ logs }) => unique(logs('charged'), 'invoice')
+ * @example check: ({ logs }) => unique(logs('charged'), 'invoice')
  */
 export function unique(records: readonly LogRecord[], field: string): void;
 export function unique(values: readonly unknown[]): void;
@@ -49,7 +52,7 @@ export function unique(items: readonly unknown[], field?: string): void {
       );
     const key = JSON.stringify(value);
     if (seen.has(key)) {
-      const finding = msg('scenario/duplicate', '{field} {value} came twice', {
+      const finding = msg('scenario/duplicate', '{field} {value} occurred twice', {
         field: field ?? 'value',
         value: key,
       });

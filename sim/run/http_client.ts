@@ -3,7 +3,7 @@ import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../cor
 import { UsageError } from '../base/input.ts';
 import type { ProcessHost } from './process.ts';
 
-/** An HTTP request, as the history has it. */
+/** An HTTP request, as recorded in the history. */
 export interface HttpRequest {
   readonly method: string;
   /** `http://HOST:PORT/PATH`. The name of a group stands for a random one of its machines. */
@@ -12,15 +12,16 @@ export interface HttpRequest {
   readonly body?: string;
 }
 
-/** An HTTP response, as the history has it. The body is decoded as UTF-8. */
+/** An HTTP response, as recorded in the history. The body is decoded as UTF-8. */
 export interface HttpResponse {
   readonly status: number;
   readonly body: string;
 }
 
 /**
- * Sends a request. `then` gets `refused` if no connection was made, and `unknown` if it ended without a complete
- * response. Returns a function that closes the connection. Throws UsageError if no machine has the URL's host.
+ * Sends a request. `then` gets `refused` if no connection was made, and `unknown` if it ended without a
+ * complete response. Returns a function that closes the connection. Throws UsageError if no machine has the
+ * URL's host.
  */
 export function sendHttp(
   host: ProcessHost,
@@ -65,7 +66,9 @@ export function sendHttp(
   return () => socket.close();
 }
 
-/** Returns null if the response is incomplete (RFC 9112, section 6.3). `received` has one byte per character. */
+/**
+ * Returns null if the response is incomplete (RFC 9112, section 6.3). `received` has one byte per character.
+ */
 function parseResponse(received: string, method: string): HttpResponse | null {
   const [head, code] = /^HTTP\/1\.[01] (\d{3})[^]*?\r\n\r\n/.exec(received) ?? [];
   if (head === undefined) return null;

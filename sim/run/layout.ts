@@ -26,7 +26,9 @@ export interface Layout extends Topology {
   readonly primary: ServiceGroup;
 }
 
-/** Computes the layout of a run. Throws UsageError if the sizes are not allowed or two machines share a name. */
+/**
+ * Computes the layout of a run. Throws UsageError if the sizes are not allowed or two machines share a name.
+ */
 export function layoutOf(
   scenario: Pick<CompleteScenario, 'name' | 'machines' | 'primary' | 'clients'>,
   {

@@ -4,7 +4,9 @@ import type { SourceLocation } from '../trace/violation.ts';
 /** Frames of the engine, or of detcd's bundle. A browser has only bundles. */
 const internalFrame = /[\\/]dist[\\/]program[\\/]|node:|https?:\/\/|blob:|<anonymous>[):]/;
 
-/** detcd's own `sim` directory, if it runs from its modules. Source maps remove `dist` from a compiled path. */
+/**
+ * detcd's own `sim` directory, if it runs from its modules. Source maps remove `dist` from a compiled path.
+ */
 const ownRoot = /([^\s(:]*?)(?:[\\/]dist)?[\\/]sim[\\/]run[\\/]location\./
   .exec(new Error().stack ?? '')?.[1]
   ?.replace(/^\/+/, '/');

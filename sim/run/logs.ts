@@ -14,7 +14,7 @@ export interface LogRecord {
 
 /** What a workload recorded with `client.note(topic, data)`. */
 export interface ClientNote {
-  /** From 1. */
+  /** The client's number, starting at 1. */
   readonly client: number;
   readonly ns: number;
   readonly topic: string;

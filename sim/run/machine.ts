@@ -1,18 +1,19 @@
 /**
- * A machine, whatever runs on it. Its process comes and goes; the machine outlives it: the disk keeps what it was given, and the clock goes on,
- * right or wrong.
+ * A simulated machine. It outlives its processes: the disk keeps its contents, and the clock keeps running
+ * with any skew that it has.
  *
- *     scheduleBoot -> boot -> the process' inputs (messages, timers, finished syncs) -> crash, or its own end
- *                              pause: inputs wait in their order; resume: they come now
+ *     scheduleBoot -> boot -> inputs (messages, timers, completed syncs) -> crash or exit
+ *                             pause: inputs are queued; resume: they are delivered in order
  *
- * Each start and each stop increments `incarnation`, so timers and responses of an earlier incarnation are dropped.
+ * Each start and each stop increments `incarnation`, so timers and responses of an earlier incarnation are
+ * dropped.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Clock, DiskErrorCode, Token } from '../../core/ports.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../trace/kinds.ts';
 import {
   type CrashOutcome,
-  crashWords,
+  formatCrashOutcome,
   type DiskHost,
   type SyncCompletion,
   VirtualDisk,
@@ -22,10 +23,12 @@ import type { RandomStream } from '../world/random.ts';
 import { VirtualClock } from '../world/time.ts';
 import { type Endpoint, type World, WorldEvent } from './world.ts';
 
-/** A crashed process that is started again needs this long before it reads its disk. */
+/** The delay between a restart and the moment the new process reads its disk. */
 export const bootDelayNs = 20 * nsPerMs;
 
-/** An event that came while the process was paused: it is seen, in order, when the process goes on. */
+/**
+ * An event that arrived while the process was paused. It is delivered, in order, when the process resumes.
+ */
 interface Deferred {
   readonly kind: number;
   readonly a: number;
@@ -40,7 +43,7 @@ export abstract class VirtualMachine implements Endpoint {
   readonly clock: MachineClock;
   /** Called once, when the running processes end. */
   readonly endListeners: ((lostPower: boolean) => void)[] = [];
-  /** Counts starts and ends. */
+  /** Incremented at each process start and each stop. */
   incarnation = 0;
   booting = false;
   paused = false;
@@ -48,7 +51,7 @@ export abstract class VirtualMachine implements Endpoint {
   isTerminating = false;
   /** Its process has exited for good, so the recovery phase does not restart it. */
   isFinished = false;
-  /** Trace row of the input that is handled now: what the rows written meanwhile were caused by. */
+  /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;
   protected readonly sharedWorld: World;
@@ -58,7 +61,7 @@ export abstract class VirtualMachine implements Endpoint {
   private lastToken: Token = 0;
   private programStream: RandomStream | null = null;
 
-  constructor(world: World, number: number, watch: DiskWatch | null) {
+  constructor(world: World, number: number, watch: DiskObserver | null) {
     this.sharedWorld = world;
     this.number = number;
     this.diskBridge = new DiskBridge(world, number, () => this.cause, watch);
@@ -79,13 +82,15 @@ export abstract class VirtualMachine implements Endpoint {
       this.backlog.push({ kind, a, b, payload });
     else if (kind === WorldEvent.boot) this.boot(b);
     else if (this.defer(kind, a, b, payload)) return;
-    else if (kind === WorldEvent.diskAnswer) this.diskAnswer(payload as SyncCompletion, a);
+    else if (kind === WorldEvent.syncCallback) this.onSyncComplete(payload as SyncCompletion, a);
     else if (kind === WorldEvent.machineTask) (payload as () => void)();
     else if (a < 0) this.callBack(a, null, -1);
     else this.timer?.(a, b);
   }
 
-  /** Returns a token for a timer or a sync. These tokens are negative, and the others belong to the subclass. */
+  /**
+   * Returns a token for a timer or a sync. These tokens are negative, and the others belong to the subclass.
+   */
   registerCallback(callback: (error: DiskErrorCode | null, cause: number) => void): Token {
     this.callbacks.set(--this.lastToken, callback);
     return this.lastToken;
@@ -106,7 +111,7 @@ export abstract class VirtualMachine implements Endpoint {
   /** A timer with one of the subclass's own tokens is due. */
   protected timer?(token: Token, incarnation: number): void;
 
-  /** The process runs; it may be paused. */
+  /** Whether the process exists. A paused process is up. */
   abstract get isUp(): boolean;
 
   /** Whether `pause`, `stop` and `kill` have an effect now. */
@@ -114,15 +119,15 @@ export abstract class VirtualMachine implements Endpoint {
     return this.isUp;
   }
 
-  /** The process is gone: everything that was only in its memory is forgotten. */
-  protected abstract forget(): void;
+  /** Discards the in-memory state of a process that has ended. */
+  protected abstract discardProcess(): void;
 
   /** A sync with one of the subclass's own tokens has completed. */
   protected onSynced?(completion: SyncCompletion, cause: number): void;
 
   /** Called after each power loss. */
   protected onPowerLoss(_damage: CrashOutcome): void {
-    // Whoever counts them.
+    // Subclasses may override this.
   }
 
   scheduleBoot(delayNs = bootDelayNs): void {
@@ -132,7 +137,7 @@ export abstract class VirtualMachine implements Endpoint {
     scheduler.schedule(scheduler.nowNs + delayNs, WorldEvent.boot, this.number, 0, this.incarnation, null);
   }
 
-  /** The machine loses power: the process is gone, and of what its disk had not synced only what `mode` says is kept. */
+  /** Simulates a power loss. The process ends, and `mode` decides which unsynced writes survive. */
   crash(mode: CrashMode, cause: number): void {
     const damage = this.disk.crash(this.crashRandom, mode);
     this.onPowerLoss(damage);
@@ -143,7 +148,7 @@ export abstract class VirtualMachine implements Endpoint {
     trace.argument(damage.droppedSectors);
     trace.argument(damage.tornFiles);
     trace.argument(crashModeNames.indexOf(damage.mode));
-    trace.argument(trace.string(crashWords(damage)));
+    trace.argument(trace.string(formatCrashOutcome(damage)));
     this.end(true);
   }
 
@@ -152,17 +157,17 @@ export abstract class VirtualMachine implements Endpoint {
     for (const listener of this.endListeners.splice(0)) listener(false);
   }
 
-  /** SIGKILL: the process is gone, and its page cache stays as it is, neither lost nor durable. */
-  endAtOnce(cause: number): void {
+  /** SIGKILL: ends the process. Unsynced writes stay in the page cache, neither lost nor durable. */
+  kill(cause: number): void {
     const { trace } = this.sharedWorld;
     trace.add(Kind.failed, this.number, cause, trace.string('killed'));
     this.end();
   }
 
-  /** The process ends, however that came. */
+  /** Cleans up after the process has ended, for any reason. */
   protected end(lostPower = false): void {
     for (const listener of this.endListeners.splice(0)) listener(lostPower);
-    this.forget();
+    this.discardProcess();
     this.callbacks.clear();
     this.isTerminating = false;
     this.booting = false;
@@ -186,22 +191,22 @@ export abstract class VirtualMachine implements Endpoint {
     }
   }
 
-  /** True if the event must wait because the process is paused; it is then kept for `resume`. */
+  /** Queues the event for `resume` if the process is paused. Returns whether it did. */
   defer(kind: number, a: number, b: number, payload: unknown): boolean {
     if (!this.paused || !this.isUp) return false;
     this.backlog.push({ kind, a, b, payload });
     return true;
   }
 
-  /** The disk has done a sync, paused process or not; the process hears of it now or when it goes on. */
+  /** Completes a sync on the disk, even during a pause. The process is notified now, or when it resumes. */
   syncDone(id: number): void {
     const completion = this.disk.completeSync(id);
     if (completion === null || !this.isUp) return;
     const cause = this.diskBridge.doneEvent;
-    if (!this.defer(WorldEvent.diskAnswer, cause, 0, completion)) this.diskAnswer(completion, cause);
+    if (!this.defer(WorldEvent.syncCallback, cause, 0, completion)) this.onSyncComplete(completion, cause);
   }
 
-  diskAnswer(completion: SyncCompletion, cause: number): void {
+  onSyncComplete(completion: SyncCompletion, cause: number): void {
     if (completion.token < 0) this.callBack(completion.token, completion.error, cause);
     else if (this.isUp) this.onSynced?.(completion, cause);
   }
@@ -209,28 +214,28 @@ export abstract class VirtualMachine implements Endpoint {
 
 const { write: kindWrite, syncStart: kindSyncStart, syncDone: kindSyncDone } = Kind;
 
-/** Faults by which a sync does not do what it was asked for. */
+/** Disk faults that make a sync report success without making the data durable. */
 const losses = new Set(['lying sync', 'lost directory sync', 'lost rename', 'misdirected write']);
 
 const none = -1;
 
-/** Whoever judges what is durable hears of a disk's work as it happens. */
-export interface DiskWatch {
-  /** Whether it wants to hear of this file or directory. */
+/** Observes a disk's activity, for checkers of durability. */
+export interface DiskObserver {
+  /** Whether to report writes and started syncs for this file or directory. */
   watches(path: string): boolean;
   onWrite(): void;
   onSyncStarted(sync: number): void;
   onSyncDone(path: string, sync: number, failed: boolean): void;
-  /** A sync that says it is done, and did not do what it was asked for. */
+  /** Called for a sync that reports success without making the data durable. */
   onSyncLost(sync: number): void;
-  /** Of any file. */
+  /** Called for every rename, whether or not the path is watched. */
   onRename(to: string): void;
 }
 
-/** What the bridge knows of a path. */
+/** Cached information about a path. */
 interface KnownPath {
   readonly path: string;
-  /** Its number among the texts of the trace. */
+  /** The path's id in the trace's string table. */
   readonly text: number;
   readonly isWatched: boolean;
 }
@@ -240,15 +245,18 @@ class DiskBridge implements DiskHost {
   private readonly world: World;
   private readonly machine: number;
   private readonly causeNow: () => number;
-  private readonly watch: DiskWatch | null;
-  /** Trace rows of syncs under way, by sync id; -1 for those that are done: a map of one or none gets a new table at each removal. */
+  private readonly watch: DiskObserver | null;
+  /**
+   * The trace event of each pending sync, by sync id, or -1 once it has completed. This is an array because
+   * V8 reallocates a nearly empty Map on every delete.
+   */
   private readonly starts: number[] = [];
-  /** Trace row of the last sync that was done. */
+  /** The trace event of the last completed sync. */
   doneEvent = -1;
-  /** Most work is on the file that the last was on. */
+  /** A one-entry cache, because consecutive operations usually target the same file. */
   private last: KnownPath | null = null;
 
-  constructor(world: World, machine: number, causeNow: () => number, watch: DiskWatch | null) {
+  constructor(world: World, machine: number, causeNow: () => number, watch: DiskObserver | null) {
     this.world = world;
     this.machine = machine;
     this.causeNow = causeNow;
@@ -322,14 +330,14 @@ class DiskBridge implements DiskHost {
   }
 }
 
-/** A timer of a clock that stands still. */
+/** A timer that was armed on a frozen clock. */
 interface FrozenTimer {
   readonly token: Token;
   readonly incarnation: number;
   readonly dueLocalNs: number;
 }
 
-/** The clock of one machine, and its process' timers: they fall due by that clock, whatever becomes of it meanwhile. */
+/** A machine's clock and its process's timers. Timers follow this clock through drift and freezes. */
 class MachineClock implements Clock {
   private readonly world: World;
   private readonly machine: number;
@@ -343,7 +351,7 @@ class MachineClock implements Clock {
     this.incarnationNow = incarnationNow;
   }
 
-  /** It shows the world's time, and always has. */
+  /** Whether the clock has always shown the world's time. */
   get isTrue(): boolean {
     return this.clock.isTrue;
   }
@@ -381,7 +389,7 @@ class MachineClock implements Clock {
     else scheduler.schedule(dueNs, WorldEvent.machineTimer, this.machine, token, incarnation, null);
   }
 
-  /** Runs at another speed, or stands still, from now on. What was to fall due falls due by the new speed. */
+  /** Changes the clock's drift, or freezes it. Pending timers are rescheduled for the new rate. */
   run(how: { readonly driftPpm?: number; readonly frozen?: boolean }): void {
     const { clock, world, machine } = this;
     const { scheduler } = world;

@@ -2,41 +2,47 @@
 import type { KeptOperations } from '../trace/run_info.ts';
 import type { Script, Wait } from '../world/script.ts';
 
-/** Written at the end of every run, to see whether the system works: what follows it is no load. */
+/**
+ * The key that every run writes at its end to check availability. Later operations are not part of the
+ * workload.
+ */
 export const finalKey = 'detcd-final';
 
 const refused = { status: 'fail', message: 'left out of this run', error: null } as const;
 
-/** A script that sleeps more often than this without an operation is waiting for something: then its sleeps are real. */
+/**
+ * After this many sleeps without an operation the script is probably polling, so its sleeps are no longer
+ * skipped.
+ */
 const skippedSleepsMax = 10_000;
 
 /**
- * A client's script of which only some operations are done. The script draws from its random stream what it drew before, and what is
- * kept begins when it began before, so that leaving out one operation moves no other.
+ * Wraps a client script so that only the given operations run. The script draws the same random values, and
+ * each kept range starts at its original time, so removing one operation does not move the others.
  */
-export function* limited(script: Script, operations: readonly KeptOperations[], nowNs: () => number): Script {
+export function* limitOperations(script: Script, operations: readonly KeptOperations[], nowNs: () => number): Script {
   let number = 0;
-  let place = 0;
+  let rangeIndex = 0;
   let sleeps = 0;
   let step = operations.length === 0 ? null : script.next();
   while (step !== null && step.done !== true) {
     const wait = step.value;
-    const range = operations[place];
-    let answer: unknown = refused;
+    const range = operations[rangeIndex];
+    let result: unknown = refused;
     if (!isOperation(wait)) {
       const skips = wait.kind === 'sleep' && number + 1 < (range?.first ?? 0) && ++sleeps < skippedSleepsMax;
-      answer = skips ? undefined : yield wait;
+      result = skips ? undefined : yield wait;
     } else if (range === undefined) return;
     else if (++number >= range.first) {
       if (number === range.first && range.atNs > nowNs()) yield { kind: 'sleep', ns: range.atNs - nowNs() };
-      if (number === range.last) place++;
-      answer = yield wait;
+      if (number === range.last) rangeIndex++;
+      result = yield wait;
     } else sleeps = 0;
-    // The script hears what came of the last one, too.
-    step = script.next(answer);
+    // The script also receives the result of the last kept operation.
+    step = script.next(result);
   }
 }
 
 function isOperation({ kind }: Wait): boolean {
-  return kind === 'call' || kind === 'request' || kind === 'ask';
+  return kind === 'call' || kind === 'request' || kind === 'operation';
 }

@@ -47,9 +47,12 @@ export interface Runtime<Running extends Process = Process> {
 export interface Process {
   /** A datagram from the machine `from`. It may be late, duplicated or out of order. */
   onMessage?(message: unknown, from: number): unknown;
-  /** A workload's `client.ask`. Only the first call of `respond` counts. Without this method it is refused. */
+  /**
+   * Handles a workload's `client.request`. Only the first call of `respond` counts. Without this method,
+   * every request is refused.
+   */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): unknown;
-  /** SIGTERM. The process ends itself with `host.exit`. Without this method it ends at once. */
+  /** Handles SIGTERM. The process must then call `host.exit`. Without this method it exits at once. */
   onTerminate?(): void;
 }
 
@@ -62,7 +65,7 @@ export interface NodeStatus {
   /** The node that it follows, or 0. */
   readonly leader?: number;
   /** Any other state, such as `3 keys locked`. It is logged whenever it changes. */
-  readonly words?: string;
+  readonly description?: string;
 }
 
 /** Whether a process that exited by itself is restarted, one second later. */
@@ -74,17 +77,25 @@ export const noFailure: Property = {
   guarantee: 'No process throws an uncaught error, exits with an error without a fault, or ignores SIGTERM.',
 };
 
-/** Violated by a process that needs what its runtime lacks. Then the run's other results mean little. */
+/**
+ * Violated by a process that uses an API which its runtime lacks. The run's other results are then
+ * unreliable.
+ */
 export const fullySimulated: Property = {
   id: 'process/fully-simulated',
   guarantee:
     'Processes use only simulated APIs, and call only addresses that a machine of the run listens on.',
 };
 
-/** Counts this thread's callbacks. A watchdog that keeps finding the same one open has found an endless loop. */
+/**
+ * Counts this thread's callbacks. A watchdog that keeps finding the same one open has found an endless loop.
+ */
 export const callbackCounts = { begun: 0, ended: 0, waiting: 0 };
 
-/** Runs `wait`, which blocks on another thread or process and has its own time limit. It is no endless loop. */
+/**
+ * Runs `wait` with the endless-loop watchdog suspended. Use it for a call that blocks on another thread or
+ * process and has its own time limit.
+ */
 export function withoutWatchdog<Result>(wait: () => Result): Result {
   callbackCounts.waiting++;
   try {
@@ -94,10 +105,13 @@ export function withoutWatchdog<Result>(wait: () => Result): Result {
   }
 }
 
-/** The scenario's own code threw `cause`. Inside a process that fails the process. Elsewhere it aborts the run. */
+/**
+ * The scenario's own code threw `cause`. Inside a process that fails the process. Elsewhere it aborts the
+ * run.
+ */
 export class ScenarioCodeError extends UsageError {}
 
-/** More timers than this without any time passing are an endless loop. */
+/** Arming more timers than this without any virtual time passing counts as an endless loop. */
 const timersAtOnceMax = 100_000;
 const framesShown = 4;
 const initialStatus: NodeStatus = { role: 'follower' };
@@ -148,7 +162,7 @@ export class ProcessHost {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
     if (delayNs < 1 && ++this.timersAtOnce.count > timersAtOnceMax)
-      throw new ProgramError('one timer follows another, and no time passes');
+      throw new ProgramError('endless loop: timers keep firing with zero delay, so virtual time cannot advance');
     this.machine.clock.armTimer(
       this.token(() => callback()),
       Math.round(delayNs),
@@ -196,7 +210,9 @@ export class ProcessHost {
     logs.add({ machine: this.name, atNs: trace.nowNs, event, text, fields });
   }
 
-  /** Sets the role that the timeline shows and that `nemesis.leader()` goes by. `leader` is a machine number. */
+  /**
+   * Sets the role that the timeline shows and that `nemesis.leader()` goes by. `leader` is a machine number.
+   */
   setStatus(status: NodeStatus): void {
     const role = roleNames.indexOf(status.role);
     if (role < 0)
@@ -213,7 +229,7 @@ export class ProcessHost {
       status.leader !== before.leader
     )
       world.trace.add(Kind.role, machine.number, machine.cause, role, status.epoch ?? 0, status.leader ?? 0);
-    if (status.words !== undefined && status.words !== before.words) this.log(status.words);
+    if (status.description !== undefined && status.description !== before.description) this.log(status.description);
   }
 
   /** Ends the process. */
@@ -245,8 +261,8 @@ export class ProcessHost {
   }
 
   /**
-   * Runs the process's code now, as a consequence of the trace event `cause`. If it throws, the process fails. A
-   * UsageError aborts the run instead.
+   * Runs the process's code now, as a consequence of the trace event `cause`. If it throws, the process
+   * fails. A UsageError aborts the run instead.
    */
   enter(cause: number, callback: () => unknown, name = 'a callback'): void {
     if (this.hasEnded) return;
@@ -351,7 +367,7 @@ export class ProcessMachine<Running extends Process = Process> extends VirtualMa
     if (!this.isFinished) this.scheduleBoot(nsPerSecond);
   }
 
-  protected forget(): void {
+  protected discardProcess(): void {
     this.host = null;
     this.process = null;
   }

@@ -1,7 +1,7 @@
 /** Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`. */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Operation } from '../checkers/history/operation.ts';
-import { judgeHistory } from '../checkers/linearizability/check.ts';
+import { checkAgainstModel } from '../checkers/linearizability/check.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { argument } from '../trace/kinds.ts';
 import { msg } from '../base/message.ts';
@@ -39,7 +39,9 @@ export function watchInvariant(world: World, invariant: Invariant): void {
   });
 }
 
-/** Only `true` satisfies a liveness property: an empty list or undefined means that a search found nothing. */
+/**
+ * Only `true` satisfies a liveness property: an empty list or undefined means that a search found nothing.
+ */
 function asFinding(result: unknown): unknown {
   return typeof result === 'boolean' || typeof result === 'string'
     ? result
@@ -105,7 +107,7 @@ export function checkModel(
 ): CheckReport {
   if (model === undefined) return { checks: [], violations: [] };
   const operations = history();
-  const report = judgeHistory(operations, model, {
+  const report = checkAgainstModel(operations, model, {
     stepsMax: modelStepsMax,
     isTimeless: consistency === 'sequential',
   });
@@ -117,7 +119,9 @@ export function checkModel(
   return { checks: report.checks.map((check) => ({ ...check, status: 'unknown', detail })), violations: [] };
 }
 
-/** Calls the scenario's `check`. Unless `isGuaranteed`, its violations are expected and do not fail the run. */
+/**
+ * Calls the scenario's `check`. Unless `isGuaranteed`, its violations are expected and do not fail the run.
+ */
 export function checkFinalState(
   world: World,
   { check }: CompleteScenario,
@@ -156,11 +160,14 @@ function resultOf(
     : { ...property, status: 'not guaranteed', detail: notGuaranteed };
 }
 
-/** Marks a violation that has no evidence yet in the trace. Its evidence is its operations, or else that mark. */
+/**
+ * Adds trace evidence to a violation that has none: the invocations of its operations, or else a new
+ * `violation` event.
+ */
 export function withEvidence(world: World, violation: Violation): Violation {
   if (violation.evidence.length > 0) return violation;
   const { trace } = world;
-  const mark = world.say('violation', violation.id);
+  const mark = world.addEvent('violation', violation.id);
   const invocations = new Map<number, number>();
   if (violation.operations.length > 0)
     for (const event of eventsOfKind(trace, 'invoke'))

@@ -31,7 +31,7 @@ import { type ClientPool, ScriptClients } from './clients.ts';
 import { FaultInjector } from './fault_injector.ts';
 import { layoutOf, type ServiceGroup } from './layout.ts';
 import { VirtualMachine } from './machine.ts';
-import { limited } from './partial_workload.ts';
+import { limitOperations } from './partial_workload.ts';
 import { fullySimulated, ProcessMachine } from './process.ts';
 import {
   checkFinalState,
@@ -73,7 +73,7 @@ export function openRun(request: RunRequest): Run {
 const sliceNs = 250 * nsPerMs;
 const defaultRecoveryMs = 5000;
 /** How long the recovery phase waits for a boot or a graceful shutdown that is still in progress. */
-const patienceNs = 60_000 * nsPerMs;
+const settleTimeoutNs = 60_000 * nsPerMs;
 
 const readiness: Property = {
   id: 'service/ready',
@@ -81,7 +81,7 @@ const readiness: Property = {
 };
 const notIdle: Property = {
   id: 'workload/not-idle',
-  guarantee: 'A run in which nothing is asked proves nothing.',
+  guarantee: 'The workload sends at least one request. An idle run tests nothing.',
 };
 
 const noFaultPhase: CheckReport = {
@@ -173,7 +173,7 @@ export class Run {
     this.state = this.createState();
     for (const { instance } of this.services)
       for (const each of instance.invariants ?? []) watchInvariant(world, each);
-    if (request.faultSchedule !== undefined) this.scheduleInterventions(request.faultSchedule);
+    if (request.faultSchedule !== undefined) this.scheduleFaults(request.faultSchedule);
     const boot = new ScriptRunner(this.boot());
     const resumeBoot = (): void => {
       const wait = boot.wake(this.nowNs);
@@ -214,7 +214,7 @@ export class Run {
   }
 
   /** Schedules faults. Throws UsageError if one names what the run does not have. */
-  scheduleInterventions(schedule: readonly ScheduledFault[]): void {
+  scheduleFaults(schedule: readonly ScheduledFault[]): void {
     this.injector.schedule(schedule);
   }
 
@@ -253,7 +253,8 @@ export class Run {
   private startNemesis(): void {
     const { nemesis = {} } = this.request.scenario;
     const script = typeof nemesis === 'function' ? nemesis : defaultNemesis(nemesis);
-    // A replay applies a fault before all events of its time. After a boot phase, some of those have already run.
+    // A replay applies a fault before all events of its time. After a boot phase, some of those have already
+    // run.
     const delayNs = this.world.scheduler.processed > 0 ? 1 : 0;
     for (const { name, isPrimary, instance } of this.services) {
       if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
@@ -271,7 +272,7 @@ export class Run {
       const kept = load?.find((each) => each.client === number);
       return kept === undefined
         ? workload(client)
-        : limited(workload(client), kept.operations, () => this.nowNs);
+        : limitOperations(workload(client), kept.operations, () => this.nowNs);
     });
   }
 
@@ -343,7 +344,7 @@ export class Run {
   }
 
   private waitFor(condition: () => boolean): void {
-    if (!condition()) this.world.run(this.nowNs + patienceNs, condition);
+    if (!condition()) this.world.run(this.nowNs + settleTimeoutNs, condition);
   }
 
   // --- checks
@@ -362,7 +363,7 @@ export class Run {
   }
 
   /** Describes the run so far, without the checks that need its end. */
-  soFar(): RunInfo {
+  infoSoFar(): RunInfo {
     const reports = [
       reportDeclared(this.world),
       ...this.services.flatMap(({ instance }) => instance.report?.() ?? []),
@@ -379,7 +380,7 @@ export class Run {
     if (scenario.expectsRequests === true && state.idle)
       world.report(
         notIdle,
-        msg('workload/idle', 'no client asked for anything: is a yield* missing in the workload?'),
+        msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?'),
       );
     const reports: CheckReport[] = [
       ...services.flatMap(({ instance }) => instance.checkHistory?.() ?? []),
@@ -392,11 +393,11 @@ export class Run {
     for (const { goal, when } of scenario.sometimes) if (when?.(state) === true) world.reached(goal);
     const checks = reports.flatMap((report) => report.checks);
     const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
-    // These explain the others: the scenario did not run as it was written.
+    // These violations come first, because they mean that the scenario did not run as written.
     const fundamental = found.filter(({ id }) => id === fullySimulated.id || id === readiness.id);
     const verdict = {
       passed:
-        found.length === 0 && checks.every(({ status }) => status === 'passed' || status === 'not guaranteed'),
+        found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
       checks,
       violations: [...new Set([...fundamental, ...found])],
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
@@ -417,7 +418,7 @@ export class Run {
     return {
       build: version,
       scenario: scenario.name,
-      sentence: scenario.description,
+      description: scenario.description,
       seed,
       options,
       faultSchedule: [...this.faultSchedule],
@@ -508,7 +509,7 @@ function checkRequest(
     throw new UsageError(
       `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd bugs` lists those of etcd.')}`,
     );
-  // The minimum is for the nemesis' sake. A shrunk fault schedule can do with fewer.
+  // The minimum exists for the nemesis. A shrunk fault schedule may need fewer members.
   const { membersMin = 1 } = service;
   if (faultSchedule === undefined && members.length < membersMin)
     throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);

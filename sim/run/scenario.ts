@@ -1,4 +1,6 @@
-/** The scenario: machines, a workload, a nemesis and properties. There is one type, whatever the machines run. */
+/**
+ * The scenario: machines, a workload, a nemesis and properties. There is one type, whatever the machines run.
+ */
 import type { Model } from '../checkers/linearizability/model.ts';
 import type { NemesisOptions } from '../faults/default_nemesis.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
@@ -55,7 +57,9 @@ export interface Scenario<
   readonly primary?: Primary;
   /** Virtual time from the start of the run until all faults are healed (default 20,000). */
   readonly durationMs?: number;
-  /** Virtual time from the end of the workload until the final reads (default: the most that a service needs). */
+  /**
+   * Virtual time from the end of the workload until the final reads (default: the most that a service needs).
+   */
   readonly recoveryMs?: number;
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
@@ -64,7 +68,9 @@ export interface Scenario<
   workload?(this: void, client: PrimaryClient): Script;
   /** The number of clients (default 3 with a workload). */
   readonly clients?: number;
-  /** After the faults, scripts see `client.over` and have this long to finish (default 0: they are stopped). */
+  /**
+   * After the faults, scripts see `client.over` and have this long to finish (default 0: they are stopped).
+   */
   readonly windDownMs?: number;
   /** The specification that the history must satisfy. */
   readonly model?: HistoryModel;
@@ -74,9 +80,14 @@ export interface Scenario<
   /** A fault script, or options for the default nemesis. A replay applies the recorded faults instead. */
   readonly nemesis?: Callback<FullNemesis, Script> | NemesisOptions;
 
-  /** Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`. */
+  /**
+   * Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`.
+   */
   readonly always?: Readonly<Record<string, Callback<RunState<Of>, Finding>>>;
-  /** Liveness properties by name. Each must return true at some time after the faults. The id is `eventually/NAME`. */
+  /**
+   * Liveness properties by name. Each must return true at some time after the faults. The id is
+   * `eventually/NAME`.
+   */
   readonly eventually?: Readonly<Record<string, Callback<RunState<Of>, boolean | string> | Liveness<Of>>>;
   /** Coverage goals, each of which some seed must reach. */
   readonly sometimes?: readonly Goal<Of>[];
@@ -84,7 +95,10 @@ export interface Scenario<
   check?(this: void, state: RunState<Of>): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
 }
 
-/** A function type that is compared like a method, so that a scenario of specific services is also a `Scenario`. */
+/**
+ * A function type that is compared like a method, so that a scenario of specific services is also a
+ * `Scenario`.
+ */
 export type Callback<Argument, Result> = { call(this: void, argument: Argument): Result }['call'];
 
 /** A scenario with the defaults filled in that commands and the runner need. */
@@ -103,11 +117,11 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 export interface Liveness<Of extends Machines = Machines> {
   /** Counted from when the last fault is healed (default 30,000). */
   readonly withinMs?: number;
-  /** A string says why it does not hold yet. */
+  /** Returns true once the property holds. A string explains why it does not hold yet. */
   holds(this: void, state: RunState<Of>): boolean | string;
 }
 
-/** A situation that a scenario is meant to produce. */
+/** A coverage goal: a situation that some seed of the scenario should reach. */
 export interface Goal<Of extends Machines = Machines> {
   readonly goal: string;
   /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
@@ -133,7 +147,10 @@ export interface RunState<Of extends Machines = Machines> extends Observed {
   readonly nowMs: number;
   /** The state that each service exposes, by its name in `machines`. */
   readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
-  /** The lines that start with `topic`, or whose JSON has it as `msg`, `message` or `event`. Without it, all. */
+  /**
+   * Returns the log lines that start with `topic`, or whose JSON has it as `msg`, `message` or `event`.
+   * Without a topic, returns all lines.
+   */
   readonly logs: (topic?: string) => LogRecord[];
   /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */
   readonly file: (machine: string, path: string) => string | null;

@@ -1,6 +1,7 @@
 /**
- * Services: ready-made groups of machines. A `Service` is an immutable description that scenarios share. For each
- * run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the phases.
+ * Services: ready-made groups of machines. A `Service` is an immutable description that scenarios share. For
+ * each run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the
+ * phases.
  */
 import * as z from 'zod';
 import { syncFunction } from '../base/input.ts';
@@ -25,8 +26,8 @@ import type { Process, ProcessMachine, RestartPolicy, Runtime } from './process.
 import type { MachineGroup, World } from './world.ts';
 
 /**
- * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the type of
- * its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
+ * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
+ * type of its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
  *
  * @example
  * const tickers: Service = {
@@ -130,7 +131,10 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   isReady?(): boolean;
   /** Setup phase: runs once it is ready, before the next service boots. The script can sleep and wait. */
   setup?(): Script;
-  /** Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a replay. */
+  /**
+   * Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a
+   * replay.
+   */
   startFaults?(createNemesis: (stream: string) => Nemesis & Verbs): void;
   /** Recovery phase: runs while the last faults are still active. It may call `world.run`. */
   beforeHealing?(workloadContinues: boolean): void;
@@ -138,11 +142,16 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   heal?(): void;
   /** Final reads, once everything has settled. It may call `world.run`. */
   finalReads?(): void;
-  /** Checks what clients observed. These violations are listed first, because they show the effect of a bug. */
+  /**
+   * Checks what clients observed. These violations are listed first, because they show the effect of a bug.
+   */
   checkHistory?(): CheckReport;
   /** Reports its other properties. It can be called at any time. */
   report?(): CheckReport;
-  /** What disk faults did to its replicas. Beyond what it tolerates, the scenario's `check` need not hold. */
+  /**
+   * Reports the damage that disk faults did to its replicas. If the damage exceeds what the service
+   * tolerates, the scenario's `check` need not hold.
+   */
   damage?(): Omit<DiskDamage, 'expected'> | null;
   /** Adds what it counts itself to the run's summary. */
   summarize?(summary: RunSummary): RunSummary;
@@ -152,7 +161,9 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   dispose?(): void;
 }
 
-/** Validates what `create` returns. A misspelt hook would otherwise never be called, and the run would pass. */
+/**
+ * Validates what `create` returns. A misspelt hook would otherwise never be called, and the run would pass.
+ */
 export const instanceSchema: z.ZodType = z
   .strictObject({
     invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),

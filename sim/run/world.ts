@@ -1,15 +1,15 @@
 /**
  * The world of one run: scheduler, network, random streams and trace, and the only event loop.
  *
- * Endpoints are numbered from 1: the machines, then the workload's clients. An endpoint's number is also its lane
- * in the trace. Lane 0 belongs to the world.
+ * Endpoints are numbered from 1: the machines, then the workload's clients. An endpoint's number is also its
+ * lane in the trace. Lane 0 belongs to the world.
  *
  *     take the next event -> move the clock -> pass it to its endpoint -> call the observers
  *
  * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { Kind, ownMessageTypes } from '../trace/kinds.ts';
+import { Kind, customMessageTypes } from '../trace/kinds.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { Trace } from '../trace/trace.ts';
@@ -34,7 +34,7 @@ export const WorldEvent = {
   /** target: machine, a: sync id */
   diskDone: 1,
   /** target: machine, a: trace event of the completion, payload: a SyncCompletion deferred by a pause */
-  diskAnswer: 2,
+  syncCallback: 2,
   /** target: machine, b: incarnation */
   boot: 3,
   /** target: machine, payload: a function, deferred while the machine is paused */
@@ -69,7 +69,10 @@ export interface MachineGroup {
   readonly isPrimary: boolean;
 }
 
-/** The workload continues this long after an invariant is violated, so that the history shows the consequences. */
+/**
+ * The workload continues this long after an invariant is violated, so that the history shows the
+ * consequences.
+ */
 const violationGraceNs = 3000 * nsPerMs;
 
 /** Everything that the machines of a run share. */
@@ -102,7 +105,7 @@ export class World implements Topology {
     dropped: 0,
     operations: { ok: 0, fail: 0, unknown: 0 },
   };
-  /** Names of message types, numbered in the trace from `ownMessageTypes.first`. */
+  /** Names of message types, numbered in the trace from `customMessageTypes.first`. */
   readonly messageTypes: string[] = [];
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
@@ -185,10 +188,12 @@ export class World implements Topology {
 
   // --- the nemesis
 
-  /** Runs `inject` before all ordinary events of the same time. That is why a replay equals the scripted run. */
+  /**
+   * Runs `inject` before all ordinary events of the same time. That is why a replay equals the scripted run.
+   */
   scheduleFault(atNs: number, inject: () => void): void {
     const epoch = this.faultEpoch;
-    this.scheduler.scheduleIntervention(atNs, WorldEvent.task, 0, () => {
+    this.scheduler.scheduleFault(atNs, WorldEvent.task, 0, () => {
       if (epoch === this.faultEpoch) inject();
     });
   }
@@ -218,23 +223,23 @@ export class World implements Topology {
   // --- recording
 
   /** Adds an event with a string to the world's lane, and returns its id. */
-  say(kind: 'fault' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
+  addEvent(kind: 'fault' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
     return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
   }
 
   /** Records a client's `note`. */
-  noteOf(client: number, topic: string, data: unknown): void {
+  addClientNote(client: number, topic: string, data: unknown): void {
     const ns = this.scheduler.nowNs;
     this.notes.push({ client, ns, topic, data });
     const text = `${topic} ${JSON.stringify(data)}`;
-    this.logs.add({ machine: `c${client}`, atNs: ns, text, event: this.say('note', `c${client} ${text}`) });
+    this.logs.add({ machine: `c${client}`, atNs: ns, text, event: this.addEvent('note', `c${client} ${text}`) });
   }
 
   /** Marks a coverage goal as reached. */
   reached(goal: string): void {
     if (this.reachedGoals.has(goal)) return;
     this.reachedGoals.add(goal);
-    this.say('sometimes', goal);
+    this.addEvent('sometimes', goal);
   }
 
   /** Lists a property in the verdict, even if it is never violated. */
@@ -247,18 +252,18 @@ export class World implements Topology {
     this.declare(property);
     const violation = createViolation(property.id, message, this.scheduler.nowNs, context);
     if (this.violations.some((known) => violationKey(known) === violationKey(violation))) return;
-    const event = this.say('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
+    const event = this.addEvent('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
     this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
   }
 
   /** Returns the number that stands for a message type in the trace. */
   messageTypeNumber(name: string): number {
     const known = this.messageTypes.indexOf(name);
-    if (known >= 0) return ownMessageTypes.first + known;
+    if (known >= 0) return customMessageTypes.first + known;
     // The last number is shared by all types that come later.
-    const number = Math.min(this.messageTypes.length, ownMessageTypes.count - 1);
-    this.messageTypes[number] = number === ownMessageTypes.count - 1 ? 'other' : name;
-    return ownMessageTypes.first + number;
+    const number = Math.min(this.messageTypes.length, customMessageTypes.count - 1);
+    this.messageTypes[number] = number === customMessageTypes.count - 1 ? 'other' : name;
+    return customMessageTypes.first + number;
   }
 
   /** Returns an id for an operation in the trace. All clients and runtimes share one sequence. */

@@ -1,6 +1,6 @@
 /**
- * The search for a smaller failing run: a case (what may be changed of a run), the smallest one so far, and the only way to a smaller one,
- * which is to run it. A candidate counts only if it has the same violation: one with the same `violationKey`.
+ * The shrinker's search state. A case holds the parts of a run that the shrinker may change. Each candidate
+ * case is run, and is accepted only if it has a violation with the same `violationKey`.
  */
 import { assert } from '../../core/base/assert.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
@@ -10,15 +10,17 @@ import type { ClientLoad, Knobs, RunInfo } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 
-/** What a shrinker may change of a run. The scenario, the seed and the planted bugs stay. */
+/**
+ * The parts of a run that the shrinker may change. The scenario, the seed and the injected bugs are fixed.
+ */
 export interface ShrinkCase {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
   readonly faultSchedule: readonly ScheduledFault[];
-  /** One entry per client that does not do everything, by number. */
+  /** One entry for each client whose operations were reduced, ordered by client number. */
   readonly load: readonly ClientLoad[];
-  /** Bounds that are not the standard ones. */
+  /** The knobs that differ from their defaults. */
   readonly knobs: Knobs;
 }
 
@@ -27,14 +29,14 @@ export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
   return { members, clients, durationMs, faultSchedule, load: load ?? [], knobs: knobs ?? {} };
 }
 
-/** The run that a case is, of the same scenario and seed as `base`. */
+/** Builds the request that runs a case, with the scenario and seed of `base`. */
 function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
 }
 
-/** The client's kept ranges; null: it does everything. */
+/** Returns the client's kept operation ranges, or null if it runs its whole script. */
 export function loadOf({ load }: ShrinkCase, client: number): ClientLoad['operations'] | null {
   return load.find((each) => each.client === client)?.operations ?? null;
 }
@@ -45,7 +47,7 @@ export function withLoad(from: ShrinkCase, client: number, operations: ClientLoa
   return { ...from, load };
 }
 
-/** Whether the client asks for anything. */
+/** Whether the client has any operations left. */
 export function isActive(from: ShrinkCase, client: number): boolean {
   return loadOf(from, client)?.length !== 0;
 }
@@ -54,13 +56,13 @@ export function activeClients(from: ShrinkCase): number[] {
   return Array.from({ length: from.clients }, (_, i) => i + 1).filter((client) => isActive(from, client));
 }
 
-/** An operation that a client does, and when it began. */
+/** A client operation's number and start time. */
 export interface PlacedOperation {
   readonly number: number;
   readonly atNs: number;
 }
 
-/** The same operations at the same times; what lies between two ranges is left out. */
+/** Merges consecutively numbered operations into ranges. */
 export function rangesOf(operations: readonly PlacedOperation[]): ClientLoad['operations'] {
   const ranges: { first: number; last: number; atNs: number }[] = [];
   for (const { number, atNs } of operations) {
@@ -80,7 +82,7 @@ export function numbersIn(ranges: ClientLoad['operations']): number[] {
  * if the same property first failed at another source line: one bug's crash could then replace the fault
  * that exposes the other, and the shrunk run would report the wrong bug first.
  */
-export function foundIn({ verdict: { violations } }: RunInfo, target: string): Violation | undefined {
+export function findViolation({ verdict: { violations } }: RunInfo, target: string): Violation | undefined {
   const found = violations.find((violation) => violationKey(violation) === target);
   return found?.location === undefined || found === violations.find(({ id }) => id === found.id)
     ? found
@@ -88,21 +90,23 @@ export function foundIn({ verdict: { violations } }: RunInfo, target: string): V
 }
 
 export interface SearchHooks {
-  /** False when the time is up: no further run begins. */
-  readonly goOn: () => boolean;
-  /** Told after every run. */
+  /** Returns false when the time is up. The search then starts no further run. */
+  readonly shouldContinue: () => boolean;
+  /** Called after every run. */
   readonly onRun?: (search: Search) => void;
-  /** Absent: one after the other. May come and go from try to try. */
-  readonly atOnce?: RunsAtOnce | undefined;
+  /**
+   * Runs candidates in parallel (default: sequentially). It is read again for each attempt, so it may change.
+   */
+  readonly parallel?: ParallelRunner | undefined;
 }
 
-/** Runs several candidates at once, to have the answer sooner. */
-export interface RunsAtOnce {
-  /** How many it takes at a time. */
+/** Runs several candidates in parallel. */
+export interface ParallelRunner {
+  /** The number of candidates per batch. */
   readonly width: number;
   /**
-   * The first of these, in their order, that has the target's violation, and its run; null if none has. What was accepted must not depend
-   * on who was ready first.
+   * Returns the first candidate in list order that has the target violation, with its run, or null if none
+   * has. The result must not depend on which candidate finishes first.
    */
   first(
     candidates: readonly ShrinkCase[],
@@ -110,22 +114,22 @@ export interface RunsAtOnce {
   ): { readonly position: number; readonly file: RunFile } | null;
 }
 
-/** The smallest failing run so far, and the only way to a smaller one: to run it. */
+/** Holds the smallest failing run so far, and tries candidates to replace it. */
 export class Search {
   readonly target: string;
   current: ShrinkCase;
   file: RunFile;
   violation: Violation;
-  /** Candidates that ran, and those of them that failed in the same way. */
+  /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   tried = 0;
   accepted = 0;
-  /** The pass that goes on, in a word. */
+  /** The name of the current pass. */
   pass = '';
   private readonly base: RunRequest;
   private readonly hooks: SearchHooks;
-  /** Candidates that were refused. */
-  private readonly refused = new Set<string>();
-  /** The target violation in a case without its faults, by that case. */
+  /** The JSON of each rejected candidate. */
+  private readonly rejected = new Set<string>();
+  /** Caches the target violation, if any, of each case when it runs without faults. */
   private readonly controls = new Map<string, Violation | undefined>();
   private readonly original: ShrinkCase;
 
@@ -140,30 +144,32 @@ export class Search {
   }
 
   get over(): boolean {
-    return !this.hooks.goOn();
+    return !this.hooks.shouldContinue();
   }
 
-  /** Runs a candidate; if the same violation stays, it is the current case from now on. */
+  /**
+   * Runs a candidate, and makes it the current case if it reproduces the violation. Returns whether it did.
+   */
   attempt(candidate: ShrinkCase): boolean {
     return this.attemptFirst([candidate]) === 0;
   }
 
   /**
-   * Runs candidates in their order until one has the same violation, which is the current case from then on. Returns its position, -1 if
-   * none has. The result is the same however many run at once.
+   * Runs candidates in order until one reproduces the violation, and makes that one the current case. Returns
+   * its position, or -1 if none does. The result does not depend on the degree of parallelism.
    */
   attemptFirst(candidates: Iterable<ShrinkCase>): number {
-    const { atOnce } = this.hooks;
+    const { parallel } = this.hooks;
     const now = JSON.stringify(this.current);
-    const width = atOnce?.width ?? 1;
+    const width = parallel?.width ?? 1;
     let window: Candidate[] = [];
     let position = -1;
     for (const candidate of candidates) {
       position++;
       if (this.over) return -1;
       const key = JSON.stringify(candidate);
-      // Whatever was refused, or is what there is, needs no run.
-      if (this.refused.has(key) || key === now) continue;
+      // Skip candidates that were already rejected or that equal the current case.
+      if (this.rejected.has(key) || key === now) continue;
       window.push({ candidate, key, position });
       if (window.length < width) continue;
       const found = this.tryWindow(window);
@@ -174,20 +180,20 @@ export class Search {
   }
 
   private tryWindow(window: readonly Candidate[]): number {
-    const { atOnce } = this.hooks;
+    const { parallel } = this.hooks;
     const found =
-      atOnce === undefined || window.length === 1
+      parallel === undefined || window.length === 1
         ? this.runOne((window[0] as Candidate).candidate)
-        : atOnce.first(
+        : parallel.first(
             window.map(({ candidate }) => candidate),
             this.target,
           );
     const tried = window.slice(0, found === null ? window.length : found.position + 1);
     this.tried += tried.length;
-    for (const [i, { key }] of tried.entries()) if (i !== found?.position) this.refused.add(key);
+    for (const [i, { key }] of tried.entries()) if (i !== found?.position) this.rejected.add(key);
     const accepted = found === null ? undefined : tried.at(-1);
     if (found !== null && accepted !== undefined && !this.isSameFailure(accepted.candidate, found.file)) {
-      this.refused.add(accepted.key);
+      this.rejected.add(accepted.key);
       return tried.length < window.length ? this.tryWindow(window.slice(tried.length)) : -1;
     }
     if (found !== null && accepted !== undefined) this.accept(accepted.candidate, found.file);
@@ -196,9 +202,9 @@ export class Search {
   }
 
   /**
-   * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So if
-   * the original passes without its faults, a candidate must too. If it fails without them, but with another
-   * string, then the key may cover two bugs, and only the string distinguishes them.
+   * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So
+   * if the original passes without its faults, a candidate must too. If it fails without them, but with
+   * another string, then the key may cover two bugs, and only the string distinguishes them.
    */
   private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
     const { id, location, fields } = this.violation;
@@ -209,7 +215,7 @@ export class Search {
     return (
       location !== undefined ||
       control.fields['text'] === text ||
-      foundIn(info, this.target)?.fields['text'] === text
+      findViolation(info, this.target)?.fields['text'] === text
     );
   }
 
@@ -218,15 +224,15 @@ export class Search {
     const key = JSON.stringify(control);
     if (!this.controls.has(key)) {
       const file = runCandidate(this.base, control);
-      this.controls.set(key, file === null ? undefined : foundIn(file.info, this.target));
+      this.controls.set(key, file === null ? undefined : findViolation(file.info, this.target));
     }
     return this.controls.get(key);
   }
 
   private accept(candidate: ShrinkCase, file: RunFile): void {
-    const violation = foundIn(file.info, this.target);
-    assert(violation !== undefined, 'a run that is accepted has the violation');
-    // The record, not the candidate: what had no effect was not recorded.
+    const violation = findViolation(file.info, this.target);
+    assert(violation !== undefined, 'an accepted run must have the target violation');
+    // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
     this.current = effective(candidate, file.info);
     this.file = file;
     this.violation = violation;
@@ -235,18 +241,21 @@ export class Search {
 
   private runOne(candidate: ShrinkCase): { readonly position: number; readonly file: RunFile } | null {
     const file = runCandidate(this.base, candidate);
-    return file !== null && foundIn(file.info, this.target) !== undefined ? { position: 0, file } : null;
+    return file !== null && findViolation(file.info, this.target) !== undefined ? { position: 0, file } : null;
   }
 }
 
 interface Candidate {
   readonly candidate: ShrinkCase;
   readonly key: string;
-  /** Among the candidates that were given. */
+  /** The index in the list of candidates. */
   readonly position: number;
 }
 
-/** Null if the run came to no end: what a smaller world breaks in a script is not the violation that is looked for. */
+/**
+ * Runs a candidate. Returns null if it throws: a script may break in a smaller cluster, and that is not the
+ * target violation. DeterminismError is rethrown.
+ */
 export function runCandidate(base: RunRequest, candidate: ShrinkCase): RunFile | null {
   try {
     return runScenario(requestOfCase(base, candidate));

@@ -1,6 +1,6 @@
 /**
- * Runs that prefer what leads to new states. What a run has been in is read from its trace (`coverageOf`); a run that reached something new is
- * kept, and its faults are changed in a few places (`mutated`) and run again.
+ * Coverage-guided search. `coverageOf` extracts abstract states from a run's trace. A run that reaches a new
+ * state joins the corpus, and its fault schedule is later mutated and run again.
  */
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -13,38 +13,38 @@ import { RandomStream } from '../world/random.ts';
 import { violationKey } from '../trace/violation.ts';
 
 export interface GuidedOptions {
-  /** Names the search's own random stream. */
+  /** The seed of the search's own random stream. */
   readonly seed: string;
-  /** False: every run is of a new seed, for comparison. */
+  /** False uses a new seed for every run, as a baseline for comparison. */
   readonly guided: boolean;
-  /** Asked before every run. */
-  readonly goOn: (runs: number) => boolean;
-  readonly onRun?: (covered: Covered) => void;
+  /** Called before every run. Returning false ends the search. */
+  readonly shouldContinue: (runs: number) => boolean;
+  readonly onRun?: (progress: GuidedResult) => void;
 }
 
-/** A run that reached something new: its seed and its faults make it again. */
-interface Kept {
+/** A run that reached a new state. Its seed and fault schedule reproduce it. */
+interface CorpusEntry {
   readonly seed: string;
   readonly faultSchedule: readonly ScheduledFault[];
-  /** Abstract states that no run before it had reached. */
+  /** The number of abstract states that no earlier run had reached. */
   readonly newStates: number;
 }
 
-export interface Covered {
+export interface GuidedResult {
   readonly runs: number;
-  /** Of these, those whose faults were another run's, changed. */
+  /** The number of runs that used a mutated fault schedule. */
   readonly mutants: number;
   readonly states: number;
-  /** Runs that reached something new. */
-  readonly kept: readonly Kept[];
-  /** By signature: the first run with this violation. */
+  /** The runs that reached a new state. */
+  readonly corpus: readonly CorpusEntry[];
+  /** The first run with each violation, by `violationKey`. */
   readonly failures: ReadonlyMap<string, RunFile>;
 }
 
-/** One run in so many is of the kind that found less lately, for that may change. */
+/** One run in this many uses the currently less productive strategy, in case it has become better. */
 const otherShare = 4;
 
-/** What runs of one kind found lately: new states per run, of which the last run counts a quarter. */
+/** A strategy's recent yield: an exponential moving average of new states per run, with weight 1/4. */
 class Yield {
   private recent = Infinity;
 
@@ -58,24 +58,24 @@ class Yield {
 }
 
 /**
- * Runs of one scenario that prefer what leads to new states: a run that reaches one is kept, and its list of faults is changed in a few
- * places and run again, with its seed. Whether the next run is such a one or of a new seed goes by what either found lately. With the same
- * options and the same number of runs the search is the same.
+ * Runs a coverage-guided search of one scenario. Each run uses either a new seed, or the seed and a mutated
+ * fault schedule of a corpus entry. The search prefers whichever strategy has recently found more new states.
+ * It is deterministic for the same options and number of runs.
  */
-export function exploreGuided(request: RunRequest, options: GuidedOptions): Covered {
+export function exploreGuided(request: RunRequest, options: GuidedOptions): GuidedResult {
   const random = new RandomStream(`explore/${options.seed}`);
   const members = layoutOf(request.scenario, request).groups.flatMap((group) => group.members);
   const endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
   const states = new Set<string>();
-  const kept: Kept[] = [];
+  const corpus: CorpusEntry[] = [];
   const failures = new Map<string, RunFile>();
   const [ofSeeds, ofMutants] = [new Yield(), new Yield()];
   let [runs, mutants, seeds] = [0, 0, 0];
-  const now = (): Covered => ({ runs, mutants, states: states.size, kept, failures });
-  while (options.goOn(runs)) {
+  const now = (): GuidedResult => ({ runs, mutants, states: states.size, corpus, failures });
+  while (options.shouldContinue(runs)) {
     const isBetter = ofSeeds.perRun >= ofMutants.perRun;
-    const isFresh = !options.guided || kept.length === 0 || isBetter !== random.chance(1, otherShare);
-    const parent = isFresh ? null : pickKept(kept, random);
+    const isFresh = !options.guided || corpus.length === 0 || isBetter !== random.chance(1, otherShare);
+    const parent = isFresh ? null : pickCorpusEntry(corpus, random);
     const seed = parent === null ? `${options.seed}.${seeds++}` : parent.seed;
     const { faultSchedule: _, ...live }: RunRequest = request;
     const candidate =
@@ -84,9 +84,9 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Cove
         : {
             ...live,
             seed,
-            faultSchedule: mutated(
+            faultSchedule: mutateSchedule(
               parent.faultSchedule,
-              random.pick(kept).faultSchedule,
+              random.pick(corpus).faultSchedule,
               { members, endNs },
               random,
             ),
@@ -98,7 +98,7 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Cove
     for (const state of coverageOf(file)) states.add(state);
     const newStates = states.size - before;
     (parent === null ? ofSeeds : ofMutants).add(newStates);
-    if (newStates > 0) kept.push({ seed, faultSchedule: file.info.faultSchedule, newStates });
+    if (newStates > 0) corpus.push({ seed, faultSchedule: file.info.faultSchedule, newStates });
     for (const violation of file.info.verdict.violations) {
       const signature = violationKey(violation);
       if (!failures.has(signature)) failures.set(signature, file);
@@ -108,10 +108,10 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Cove
   return now();
 }
 
-/** Mostly of the newest: what was new lately is nearest to what nobody has seen. */
-function pickKept(kept: readonly Kept[], random: RandomStream): Kept {
-  const newest = kept.slice(-8);
-  return random.chance(2, 3) ? random.pick(newest) : random.pick(kept);
+/** Prefers recent corpus entries, which are likely to be closest to unexplored states. */
+function pickCorpusEntry(corpus: readonly CorpusEntry[], random: RandomStream): CorpusEntry {
+  const newest = corpus.slice(-8);
+  return random.chance(2, 3) ? random.pick(newest) : random.pick(corpus);
 }
 
 interface MutationWorld {
@@ -119,8 +119,8 @@ interface MutationWorld {
   readonly endNs: number;
 }
 
-/** Changes a list of faults in one to three places. `other` is a list to take a piece from. */
-export function mutated(
+/** Applies one to three mutations to a fault schedule. `other` is a schedule to splice faults from. */
+export function mutateSchedule(
   list: readonly ScheduledFault[],
   other: readonly ScheduledFault[],
   world: MutationWorld,
@@ -146,7 +146,7 @@ const removed: Mutation = (list, random) => {
   return [...list.slice(0, start), ...list.slice(start + random.between(1, 3))];
 };
 
-/** One fault comes up to half a second earlier or later: the order of faults and messages changes. */
+/** Moves one fault by up to half a second, which changes its order relative to messages. */
 const moved: Mutation = (list, random) => {
   if (list.length === 0) return list;
   const at = random.below(list.length);
@@ -161,7 +161,7 @@ const retargeted: Mutation = (list, random, { members }) => {
   return list.map((each, i) => (i === at && 'member' in each ? { ...each, member } : each));
 };
 
-/** A piece happens once more, later. */
+/** Repeats a slice of the schedule at a later time. */
 const repeated: Mutation = (list, random, { endNs }) => {
   if (list.length === 0) return list;
   const piece = pieceOf(list, random);
@@ -177,8 +177,8 @@ function pieceOf(list: readonly ScheduledFault[], random: RandomStream): readonl
   return list.slice(start, start + random.between(1, 6));
 }
 
-/** Kinds that say something about where a member is, in place of the many that only say that it works. */
-const tellingKinds: readonly (keyof typeof Kind)[] = [
+/** The event kinds that change a member's state. Routine events, such as messages and writes, are ignored. */
+const stateKindNames: readonly (keyof typeof Kind)[] = [
   'boot',
   'recovered',
   'crash',
@@ -192,7 +192,7 @@ const tellingKinds: readonly (keyof typeof Kind)[] = [
   'snapshotSaved',
   'snapshotInstalled',
 ];
-const kindsThatTell: ReadonlySet<number> = new Set(tellingKinds.map((name) => Kind[name]));
+const stateKinds: ReadonlySet<number> = new Set(stateKindNames.map((name) => Kind[name]));
 
 const role = argument('role', 'role');
 const roleTerm = argument('role', 'term');
@@ -200,8 +200,8 @@ const commitIndex = argument('commit', 'index');
 const lastOfAppend = argument('append', 'firstIndex');
 const countOfAppend = argument('append', 'count');
 
-/** What is known of a member from its lane. */
-interface Seen {
+/** A member's state, reconstructed from its trace events. */
+interface MemberState {
   isUp: boolean;
   role: number;
   term: number;
@@ -210,16 +210,20 @@ interface Seen {
 }
 
 /**
- * The abstract states that a run has been in: whenever something happens to a member, how it stands to the others (role, who runs, whose
- * term is behind, whose log is longer, who knows less to be committed), and the last three things that happened to it. Numbers that only
- * grow are left out, so that two runs in the same situation count as one.
+ * Returns the abstract states of a run. Each state-changing event of a member contributes two states:
+ *
+ * - the member's last three such events
+ * - its role, and for each peer: the role, and whether term, last index and commit index are lower, equal or
+ *   higher
+ *
+ * Absolute terms and indexes are omitted, so that runs in the same situation produce the same state.
  */
 export function coverageOf({ trace, info }: RunFile): ReadonlySet<string> {
   const members = info.lanes
     .filter(({ kind }) => kind === 'member' || kind === 'machine')
     .map(({ id }) => id);
   const seen = new Map(
-    members.map((id): [number, Seen] => [id, { isUp: false, role: 0, term: 0, commit: 0, last: 0 }]),
+    members.map((id): [number, MemberState] => [id, { isUp: false, role: 0, term: 0, commit: 0, last: 0 }]),
   );
   const before = new Map(members.map((id): [number, readonly string[]] => [id, []]));
   const states = new Set<string>();
@@ -228,21 +232,21 @@ export function coverageOf({ trace, info }: RunFile): ReadonlySet<string> {
     const member = seen.get(lane);
     const kind = trace.kinds[i] as number;
     if (member === undefined) continue;
-    note(member, kind, (position) => trace.arg(i, position));
-    if (!kindsThatTell.has(kind)) continue;
+    applyEvent(member, kind, (position) => trace.arg(i, position));
+    if (!stateKinds.has(kind)) continue;
     const gram = [...(before.get(lane) ?? []), eventText(kind, (position) => trace.arg(i, position))].slice(
       -3,
     );
     before.set(lane, gram);
     states.add(gram.join(' '));
-    states.add(standing(seen, lane));
+    states.add(relativeState(seen, lane));
   }
   return states;
 }
 
 type ArgumentOf = (position: number) => number;
 
-function note(member: Seen, kind: number, arg: ArgumentOf): void {
+function applyEvent(member: MemberState, kind: number, arg: ArgumentOf): void {
   if (kind === Kind.boot) member.isUp = true;
   else if (kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped) member.isUp = false;
   else if (kind === Kind.role) [member.role, member.term] = [arg(role), arg(roleTerm)];
@@ -254,14 +258,14 @@ function eventText(kind: number, arg: ArgumentOf): string {
   return kind === Kind.role ? `${kind}.${arg(role)}` : String(kind);
 }
 
-/** The member against the others, who are told in no order. */
-function standing(seen: ReadonlyMap<number, Seen>, lane: number): string {
-  const own = seen.get(lane) as Seen;
-  const others = [...seen].flatMap(([id, other]) => (id === lane ? [] : [against(own, other)]));
+/** Encodes a member's state relative to its peers. Peers are sorted, so their identities do not matter. */
+function relativeState(seen: ReadonlyMap<number, MemberState>, lane: number): string {
+  const own = seen.get(lane) as MemberState;
+  const others = [...seen].flatMap(([id, other]) => (id === lane ? [] : [comparePeer(own, other)]));
   return `${own.isUp ? own.role : 'down'}: ${others.sort(compareStrings).join(' ')}`;
 }
 
-function against(own: Seen, other: Seen): string {
+function comparePeer(own: MemberState, other: MemberState): string {
   const relation = (a: number, b: number): string => (a < b ? '<' : a > b ? '>' : '=');
   const where = other.isUp ? String(other.role) : 'down';
   return (

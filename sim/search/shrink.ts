@@ -1,15 +1,18 @@
 /**
- * Makes a failing run smaller. Passes leave out or simplify one sort of thing each, round after round, until a whole round finds nothing more:
+ * Shrinks a failing run. Each pass removes or simplifies one kind of thing. The passes repeat until a whole
+ * round makes no progress.
  *
- *     time            the load ends earlier
- *     words           notes and goals go, which change nothing
- *     knobs           bounds that are not the standard ones become so
- *     members         one fewer, and the others move up
- *     interventions   chunks of the list, then single ones, then pairs (a crash with its restart)
- *     clients         whole ones, then what they do: from the end, then one by one
- *     waits           what follows a wait comes earlier
- *     parameters      the plainest form of each fault (its record says which there are)
- *     times           round moments, last of all
+ *     time            end the fault phase earlier
+ *     annotations     remove notes and goals, which have no effect
+ *     knobs           reset knobs to their defaults
+ *     members         remove a member and renumber the rest
+ *     faultSchedule   remove chunks of faults, then single faults
+ *     clients         remove whole clients
+ *     waits           shorten the gaps between faults and operations
+ *     operations      remove operations from the end, then individually
+ *     pairs           remove two faults together, such as a crash and its restart
+ *     parameters      try each fault's shrink candidates
+ *     times           round the times (once, at the end)
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
@@ -33,41 +36,40 @@ import {
 import type { Violation } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 
-/** There is nothing to shrink: the run passes, or its violation does not come again. */
+/** Thrown when there is nothing to shrink, because the run does not have the requested violation. */
 export class ShrinkError extends Error {
   override readonly name = 'ShrinkError';
 }
 
 export interface ShrinkOptions extends SearchHooks {
-  /** The check whose violation is to stay; absent: the first violation that the run tells. */
+  /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
 }
 
-export interface Shrunk {
-  /** The smallest run that was found: an ordinary file, which replays. */
+export interface ShrinkResult {
+  /** The smallest failing run found. It can be replayed like any other. */
   readonly file: RunFile;
   readonly violation: Violation;
   readonly before: ShrinkCase;
   readonly after: ShrinkCase;
-  /** Runs that were tried, and those of them that failed in the same way. */
+  /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   readonly tried: number;
   readonly accepted: number;
-  /**
-   * Whether a whole round of passes found nothing more to remove, so that a longer time would not help; false if the time was up.
-   */
+  /** True if a whole round made no progress, so more time would not help. False if the time ran out. */
   readonly exhausted: boolean;
 }
 
-/** A list of more than this is not tried in pairs: there are too many. */
+/** Pairs are tried only in schedules up to this length, because their number grows quadratically. */
 const pairsMax = 16;
 
 /**
- * Makes a failing run smaller for as long as `goOn` says: fewer interventions, client operations, clients and members, less time,
- * plainer parameters. Every candidate is a whole deterministic run, and counts only if it has the same violation: of the same check,
- * with the same `violationKey`. Throws ShrinkError if there is none to begin with.
+ * Shrinks a failing run while `shouldContinue` returns true. It removes faults, operations, clients and
+ * members, shortens the run, and simplifies fault parameters. Each candidate is a full deterministic run, and
+ * must have a violation with the same `violationKey`. Throws ShrinkError if the original run has no
+ * violation.
  */
-export function shrink(request: RunRequest, options: ShrinkOptions): Shrunk {
-  const { file, violation } = failing(request, options.check);
+export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
+  const { file, violation } = runFailing(request, options.check);
   const base = { ...request, faultSchedule: file.info.faultSchedule };
   const search = new Search(base, file, violation, options);
   const before = caseOf(file.info);
@@ -77,11 +79,11 @@ export function shrink(request: RunRequest, options: ShrinkOptions): Shrunk {
   return { file: search.file, violation: search.violation, before, after, tried, accepted, exhausted };
 }
 
-function failing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
+function runFailing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
   const first = runScenario(request);
   const { violations, passed } = first.info.verdict;
   if (violations.length === 0)
-    throw new ShrinkError(`the run ${passed ? 'passes' : 'is undecided'}: there is no violation to keep`);
+    throw new ShrinkError(`the run ${passed ? 'passes' : 'is inconclusive'}: there is no violation to shrink`);
   const violation = violations.find((each) => check === undefined || each.id === check);
   if (violation === undefined) {
     const names = [...new Set(violations.map((each) => each.id))].join(', ');
@@ -100,18 +102,18 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
   const machines = { faults, others: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
-    { name: 'words', run: removeWords },
-    { name: 'knobs', run: turnKnobsBack },
-    // Early, as long as there is enough going on for the violation to come at another moment.
+    { name: 'annotations', run: removeAnnotations },
+    { name: 'knobs', run: resetKnobs },
+    // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
-    { name: 'faultSchedule', run: removeInterventions },
+    { name: 'faultSchedule', run: removeFaults },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'waits', run: closeGaps },
     { name: 'operations', run: endClientsEarly },
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations },
-    { name: 'pairs', run: removePairsOfInterventions },
+    { name: 'pairs', run: removeFaultPairs },
     { name: 'parameters', run: (search) => simplifyActions(search, faults) },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
   ];
@@ -122,8 +124,8 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
 }
 
 /**
- * A shrunk run can open new ways, so all passes go round until one round finds nothing. Rounder times come last, for they may be later
- * ones. False if the time was up before.
+ * Repeats all passes until a round makes no progress, because one pass can enable another. Times are rounded
+ * last, because rounding may make them later. Returns false if the time ran out.
  */
 function runPasses(search: Search, passes: readonly Pass[]): boolean {
   for (let accepted = -1; accepted !== search.accepted;) {
@@ -139,34 +141,37 @@ function runPasses(search: Search, passes: readonly Pass[]): boolean {
   return !search.over;
 }
 
-/** Notes and goals change nothing; all at once. */
-function removeWords(search: Search): void {
+/** Removes all notes and goals at once. They have no effect on the run. */
+function removeAnnotations(search: Search): void {
   const faultSchedule = search.current.faultSchedule.filter((each) => !isAnnotation(each));
   search.attempt({ ...search.current, faultSchedule });
 }
 
-/** Bounds become the standard ones: all at once, then in parts, then one by one. */
-function turnKnobsBack(search: Search): void {
+/** Resets knobs to their defaults: all at once, then in chunks, then individually. */
+function resetKnobs(search: Search): void {
   removeChunks(Object.entries(search.current.knobs), (rests) =>
-    keepCase(search, rests, (rest) => ({ ...search.current, knobs: Object.fromEntries(rest) })),
+    tryCases(search, rests, (rest) => ({ ...search.current, knobs: Object.fromEntries(rest) })),
   );
 }
 
-function removeInterventions(search: Search): void {
-  removeChunks(search.current.faultSchedule, (rests) => keepInterventions(search, rests));
+function removeFaults(search: Search): void {
+  removeChunks(search.current.faultSchedule, (rests) => trySchedules(search, rests));
 }
 
-function removePairsOfInterventions(search: Search): void {
+function removeFaultPairs(search: Search): void {
   const list = search.current.faultSchedule;
   if (list.length > pairsMax) return;
-  removePairs(list, (rests) => keepInterventions(search, rests));
+  removePairs(list, (rests) => trySchedules(search, rests));
 }
 
-/** What is left then: perhaps less, for what has no effect any more is not recorded. */
-function keepInterventions(
+/**
+ * Tries each schedule in order. The result may be shorter than the accepted candidate, because faults that no
+ * longer have an effect are not recorded.
+ */
+function trySchedules(
   search: Search,
   rests: Iterable<readonly ScheduledFault[]>,
-): Kept<ScheduledFault> | null {
+): AcceptedRemoval<ScheduledFault> | null {
   const { current } = search;
   const position = search.attemptFirst(mapped(rests, (faultSchedule) => ({ ...current, faultSchedule })));
   return position < 0 ? null : { position, left: search.current.faultSchedule };
@@ -174,19 +179,19 @@ function keepInterventions(
 
 // --- removal
 
-/** What is left after the first of several ways to leave something out that does: which way it was, and what then was left. */
-interface Kept<Item> {
+/** The position of the first accepted candidate, and the items that remain. */
+interface AcceptedRemoval<Item> {
   readonly position: number;
   readonly left: readonly Item[];
 }
 
-/** Tries these, in their order, until one does; null if none does. */
-export type KeepFirst<Item> = (rests: Iterable<readonly Item[]>) => Kept<Item> | null;
+/** Tries the candidate lists in order until one reproduces the violation. Returns null if none does. */
+export type KeepFirst<Item> = (rests: Iterable<readonly Item[]>) => AcceptedRemoval<Item> | null;
 
 /**
- * Delta debugging by removal (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"): chunks of half the list
- * first, then smaller ones, down to single items, until no single item can go. From the end to the beginning, for what comes late depends
- * on what comes early.
+ * Delta debugging by removal (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"). It
+ * removes chunks of half the list, then smaller chunks, until no single item can be removed. It works
+ * backwards, because later items depend on earlier ones.
  */
 export function removeChunks<Item>(items: readonly Item[], keepFirst: KeepFirst<Item>): readonly Item[] {
   let left = items;
@@ -208,7 +213,7 @@ export function removeChunks<Item>(items: readonly Item[], keepFirst: KeepFirst<
   return left;
 }
 
-/** Where the chunks of a size end, from `from` to the beginning; not of one that is everything. */
+/** Returns the end offsets of the chunks, from `from` backwards. Omits a chunk that is the whole list. */
 function chunkEnds(length: number, from: number, size: number): number[] {
   const ends: number[] = [];
   for (let end = from; end > 0; end -= size) if (end - size > 0 || end < length) ends.push(end);
@@ -219,7 +224,7 @@ function withoutChunk<Item>(items: readonly Item[], end: number, size: number): 
   return [...items.slice(0, Math.max(0, end - size)), ...items.slice(end)];
 }
 
-/** Tries to remove two items at once, which alone can't go: a crash with its restart, a cut with its heal. */
+/** Removes pairs of items that cannot be removed singly, such as a crash and its restart. */
 export function removePairs<Item>(items: readonly Item[], keepFirst: KeepFirst<Item>): readonly Item[] {
   let left = items;
   for (let first = left.length - 2; first >= 0; first--) {
@@ -233,12 +238,15 @@ export function removePairs<Item>(items: readonly Item[], keepFirst: KeepFirst<I
   return left;
 }
 
-/** One after the other, only as far as they are asked for. */
+/** Maps an iterable lazily. */
 function* mapped<From, To>(items: Iterable<From>, map: (item: From) => To): Generator<To, void, undefined> {
   for (const item of items) yield map(item);
 }
 
-/** The smallest number from `low` to `high` that holds, by bisection as if all above it held; `high` is known to hold. */
+/**
+ * Binary search for the smallest value in [low, high] that satisfies `holds`. Assumes that `holds` is
+ * monotonic and true for `high`.
+ */
 export function bisect(low: number, high: number, holds: (value: number) => boolean): number {
   let good = high;
   let bad = low - 1;
@@ -250,7 +258,7 @@ export function bisect(low: number, high: number, holds: (value: number) => bool
   return good;
 }
 
-/** The load ends as early as it may. */
+/** Reduces `durationMs` as far as the violation allows. */
 function shortenRun(search: Search): void {
   const { current, violation } = search;
   const seenMs = Math.ceil(violation.atNs / nsPerMs);
@@ -261,7 +269,7 @@ function shortenRun(search: Search): void {
     [3, 4],
     [7, 8],
   ] as const) {
-    // As long as it goes on working.
+    // Repeat this fraction for as long as the violation reproduces.
     for (;;) {
       const durationMs = Math.floor((search.current.durationMs * numerator) / denominator);
       if (durationMs < 1 || !search.attempt(endingAt(search.current, durationMs))) break;
@@ -274,14 +282,14 @@ function endingAt(from: ShrinkCase, durationMs: number): ShrinkCase {
   return { ...from, durationMs, faultSchedule };
 }
 
-/** What follows a wait comes earlier: the waits between faults and operations, and before the first, become as short as they may. */
+/** Shortens the gaps between faults and operations, including the gap before the first one. */
 function closeGaps(search: Search): void {
-  for (let i = 0; i < momentsOf(search.current).length; i++) {
+  for (let i = 0; i < timesOf(search.current).length; i++) {
     if (search.over) return;
     const { current } = search;
-    const moments = momentsOf(current);
-    const here = moments[i] as number;
-    const gapNs = here - (moments[i - 1] ?? 0);
+    const times = timesOf(current);
+    const here = times[i] as number;
+    const gapNs = here - (times[i - 1] ?? 0);
     const shifts = gapsLeft
       .map(([numerator, denominator]) => gapNs - Math.floor((gapNs * numerator) / denominator))
       .filter((byNs) => byNs >= gapMinNs);
@@ -289,7 +297,7 @@ function closeGaps(search: Search): void {
   }
 }
 
-/** What may be left of a wait: nothing, a quarter, half of it. */
+/** The fractions of a gap to try keeping: none, a quarter and a half. */
 const gapsLeft = [
   [0, 1],
   [1, 4],
@@ -299,16 +307,16 @@ const gapsLeft = [
 /** A shorter shift than this is not worth a run. */
 const gapMinNs = 20 * nsPerMs;
 
-/** The times that a case names, ascending, each once. */
-function momentsOf({ faultSchedule, load }: ShrinkCase): number[] {
-  const moments = new Set(faultSchedule.map(({ atNs }) => atNs));
-  for (const { operations } of load) for (const { atNs } of operations) moments.add(atNs);
-  return [...moments].sort((a, b) => a - b);
+/** Returns the distinct start times of a case's faults and operation ranges, in ascending order. */
+function timesOf({ faultSchedule, load }: ShrinkCase): number[] {
+  const times = new Set(faultSchedule.map(({ atNs }) => atNs));
+  for (const { operations } of load) for (const { atNs } of operations) times.add(atNs);
+  return [...times].sort((a, b) => a - b);
 }
 
-/** Everything from a moment on, and the end, comes this much earlier. */
-function earlierFrom(from: ShrinkCase, momentNs: number, byNs: number): ShrinkCase {
-  const moved = movedTimes(from, (atNs) => (atNs < momentNs ? atNs : atNs - byNs));
+/** Moves everything at or after `fromNs`, and the end of the run, earlier by `byNs`. */
+function earlierFrom(from: ShrinkCase, fromNs: number, byNs: number): ShrinkCase {
+  const moved = movedTimes(from, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
   return { ...moved, durationMs: Math.max(1, from.durationMs - Math.floor(byNs / nsPerMs)) };
 }
 
@@ -323,28 +331,28 @@ function movedTimes(from: ShrinkCase, move: (atNs: number) => number): ShrinkCas
 
 const unitsMs = [1000, 500, 100, 50, 10, 5, 1];
 
-/** Rounder times: whole seconds if that does, else halves, and so on; all at once, then one moment after the other. */
+/** Rounds times to the coarsest unit that still reproduces: all times together, then each one separately. */
 function roundTimes(search: Search): void {
   for (const unitMs of unitsMs) {
     if (search.over) return;
     if (search.attempt(movedTimes(search.current, (atNs) => roundNs(atNs, unitMs * nsPerMs)))) break;
   }
-  for (let i = 0; i < momentsOf(search.current).length; i++) roundMoment(search, i);
+  for (let i = 0; i < timesOf(search.current).length; i++) roundTime(search, i);
   for (const unitMs of unitsMs) {
     const durationMs = Math.ceil(search.current.durationMs / unitMs) * unitMs;
     if (search.over || search.attempt({ ...search.current, durationMs })) return;
   }
 }
 
-/** The order stays: no moment passes another. */
-function roundMoment(search: Search, index: number): void {
+/** Rounds one time, without moving it past its neighbours. */
+function roundTime(search: Search, index: number): void {
   for (const unitMs of unitsMs) {
-    const moments = momentsOf(search.current);
-    const here = moments[index];
+    const times = timesOf(search.current);
+    const here = times[index];
     if (search.over || here === undefined) return;
     const to = roundNs(here, unitMs * nsPerMs);
     if (to === here) return;
-    if (to <= (moments[index - 1] ?? 0) || to >= (moments[index + 1] ?? Infinity)) continue;
+    if (to <= (times[index - 1] ?? 0) || to >= (times[index + 1] ?? Infinity)) continue;
     if (search.attempt(movedTimes(search.current, (atNs) => (atNs === here ? to : atNs)))) return;
   }
 }
@@ -353,29 +361,29 @@ function roundNs(ns: number, unitNs: number): number {
   return Math.round(ns / unitNs) * unitNs;
 }
 
-/** Clients that can be left out whole. */
+/** Removes all operations of as many clients as possible. */
 function removeClients(search: Search): void {
   removeChunks(activeClients(search.current), (rests) => {
     const { current } = search;
-    return keepCase(search, rests, (rest) => {
+    return tryCases(search, rests, (rest) => {
       const gone = activeClients(current).filter((client) => !rest.includes(client));
       return gone.reduce((from, client) => withLoad(from, client, []), current);
     });
   });
 }
 
-/** `caseWith`: the case of which this is left. */
-function keepCase<Item>(
+/** Tries each list in order. `caseWith` builds the case that keeps only the items of a list. */
+function tryCases<Item>(
   search: Search,
   rests: Iterable<readonly Item[]>,
   caseWith: (rest: readonly Item[]) => ShrinkCase,
-): Kept<Item> | null {
+): AcceptedRemoval<Item> | null {
   const all = [...rests];
   const position = search.attemptFirst(mapped(all, caseWith));
   return position < 0 ? null : { position, left: all[position] as readonly Item[] };
 }
 
-/** Clients that stop earlier: after the fewest operations. */
+/** Finds the shortest prefix of each client's operations that reproduces the violation. */
 function endClientsEarly(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.over) return;
@@ -386,18 +394,18 @@ function endClientsEarly(search: Search): void {
   }
 }
 
-/** Single operations that can be left out. */
+/** Removes individual operations. */
 function removeOperations(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.over) return;
     removeChunks(keptOperations(search, client), (rests) => {
       const { current } = search;
-      return keepCase(search, rests, (rest) => withLoad(current, client, rangesOf(rest)));
+      return tryCases(search, rests, (rest) => withLoad(current, client, rangesOf(rest)));
     });
   }
 }
 
-/** The operations that a client does now, as far as it came with them. */
+/** Returns the operations that the client started in the current run. */
 function keptOperations({ current, file }: Search, client: number): PlacedOperation[] {
   if (!isActive(current, client)) return [];
   const times = invocationTimes(file, file.info.lanes.length - 1 - current.clients + client);
@@ -406,7 +414,9 @@ function keptOperations({ current, file }: Search, client: number): PlacedOperat
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
 
-/** When the operations of the script on a client's lane began. What a client does by itself in between is none of the script. */
+/**
+ * Returns the start times of a client script's operations. Ignores background ones, such as lease renewals.
+ */
 function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
   const operation = argument('invoke', 'operation');
   const unscripted = new Set(info.unscriptedOperations);
@@ -424,9 +434,9 @@ interface Machines {
   readonly others: number;
 }
 
-/** Fewer members: whoever goes, those after it move up, and what was done to it is left out. */
+/** Tries to remove each member. Its faults are dropped, and later members are renumbered. */
 function removeMembers(search: Search, machines: Machines): void {
-  // A cluster of fewer than three survives nothing, so what breaks it says little; but the bug is the same.
+  // Go below three members too. Such a cluster tolerates no failure, but the violation is still the same.
   for (let member = search.current.members; member >= 1 && search.current.members > 1; member--) {
     if (search.over) return;
     search.attempt(withoutMember(search.current, member, machines));
@@ -442,9 +452,9 @@ function withoutMember(from: ShrinkCase, member: number, { others, faults }: Mac
   return { ...from, members: from.members - 1, faultSchedule: faults.renumbered(from.faultSchedule, gone) };
 }
 
-/** Clients that do nothing are taken out of the world, and those after them move up: their scripts then draw from other streams. */
+/** Removes idle clients and renumbers the rest. A renumbered client draws from a different random stream. */
 function removeIdleClients(search: Search, machines: Machines): void {
-  // The first client asks at the end whether the cluster works, so one always stays.
+  // One client always stays, because the first client performs the final availability check.
   for (let client = search.current.clients; client >= 1; client--) {
     const { current } = search;
     if (search.over || current.clients === 1) return;
@@ -477,7 +487,7 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
   return next;
 }
 
-/** Plainer parameters: each intervention becomes the plainest of its kind that still does it. */
+/** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */
 function simplifyActions(search: Search, faults: FaultRegistry): void {
   for (let i = 0; i < search.current.faultSchedule.length; i++) {
     for (let changed = true; changed && !search.over;) {

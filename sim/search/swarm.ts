@@ -1,6 +1,7 @@
 /**
- * Many runs: which ones a campaign has, what is kept of each, and what all together say. Failures are grouped by
- * `violationKey`. Now and then a run has a planted bug, the canary; if none of these fails, it is the swarm that is broken.
+ * Plans a swarm's runs and aggregates their results. Failures are grouped by `violationKey`.
+ *
+ * Some runs are canaries, which have an injected bug. If no canary fails, the swarm itself is broken.
  */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
@@ -10,18 +11,18 @@ import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, violationKey, type Violation } from '../trace/violation.ts';
 
-/** Which runs a swarm makes, as data: the same plan names the same runs in the same order on every machine. */
+/** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
   readonly scenarios: readonly string[];
   readonly firstSeed: number;
-  /** Runs of all shards together, without canaries; Infinity for a swarm that ends by the clock. */
+  /** The number of runs across all shards, excluding canaries. Infinity for a time-limited swarm. */
   readonly runs: number;
   readonly shard: Shard;
-  /** One canary in every so many runs of all shards together; 0 for none. */
+  /** The number of runs per canary, across all shards. 0 disables canaries. */
   readonly canaryEvery: number;
 }
 
-/** One of `count` parts of a campaign, from 1. */
+/** Part `number` (starting at 1) of a campaign that is split into `count` parts. */
 export interface Shard {
   readonly number: number;
   readonly count: number;
@@ -30,37 +31,37 @@ export interface Shard {
 export interface SwarmRun {
   readonly scenario: string;
   readonly seed: string;
-  /** Runs with a planted bug that must be found: whoever finds nothing in these finds nothing. */
+  /** Whether the run has an injected bug that the checkers are expected to detect. */
   readonly canary: boolean;
 }
 
 /**
- * A planted bug and a scenario that is good at finding it (20 of 20 seeds, measured), so that a swarm that misses it is broken itself.
- * TigerBeetle's fleet has such a one.
+ * The canary's injected bug, and a scenario that reliably detects it (measured: 20 of 20 seeds). The idea
+ * comes from TigerBeetle's fuzzing fleet.
  */
 export const canary = { bug: 'respond-before-fsync', scenario: 'power-failure' } as const;
 
-/** Runs between two canaries: one in 21 runs is one. */
+/** The default number of ordinary runs per canary. */
 export const canaryInterval = 20;
 
-/** From this size on a swarm has canaries unless it is told not to. */
+/** Swarms of at least this many runs have canaries by default. */
 export const canaryRunsMin = 200;
 
 /**
- * The runs of one shard. Seeds go up in rounds, in each of which every scenario has its turn with the same seed. A shard takes every
- * `count`th scenario of a round, another one in the next round, so that each sees all scenarios. The canaries are shared out, too: all
- * shards together make what the whole campaign makes, each run once.
+ * Yields the runs of one shard. Each round runs every scenario with the same seed, and the next round uses
+ * the next seed. A shard takes every `count`th scenario, offset by the round, so every shard covers all
+ * scenarios. Canaries are also distributed. Together, the shards perform each run exactly once.
  */
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
   const { scenarios, firstSeed, shard, canaryEvery } = plan;
-  assert(scenarios.length > 0, 'a swarm has a scenario');
-  assert(shard.number >= 1 && shard.number <= shard.count, 'a shard is one of its count');
+  assert(scenarios.length > 0, 'a swarm needs at least one scenario');
+  assert(shard.number >= 1 && shard.number <= shard.count, 'the shard number must be between 1 and the shard count');
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = (run - position) / scenarios.length;
     if ((round + position) % shard.count === shard.number - 1)
       yield { scenario: scenarios[position] as string, seed: String(firstSeed + round), canary: false };
-    // In the middle of each interval, so that a swarm that ends by the clock meets one early.
+    // Place the canary in the middle of each interval, so that a time-limited swarm runs one early.
     if (canaryEvery === 0 || (run + 1) % canaryEvery !== canaryEvery >> 1) continue;
     const number = Math.floor(run / canaryEvery);
     if (number % shard.count === shard.number - 1)
@@ -68,7 +69,7 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
   }
 }
 
-/** What a swarm keeps of one run: plain JSON, one line of its results. */
+/** The summary of one run. It is plain JSON, and is one line of the results file. */
 export interface SwarmResult {
   readonly scenario: string;
   readonly seed: string;
@@ -78,22 +79,24 @@ export interface SwarmResult {
   readonly durationMs: number;
   readonly bugs: readonly string[];
   readonly passed: boolean;
-  /** Of the whole trace; null if the run did not come to its end. */
+  /** The trace's digest, or null if the run did not finish. */
   readonly digest: string | null;
   readonly virtualNs: number;
   readonly traceEvents: number;
   readonly operations: number;
-  /** How long it took, and when it ended after its session's start, in real time. */
+  /**
+   * The run's duration in wall time. `endedMs` is the wall time from the session's start to the run's end.
+   */
   readonly wallMs: number;
   readonly endedMs: number;
-  /** Goals of the scenario that this run reached, and those it did not. */
+  /** The coverage goals that this run reached. `missed` has the others. */
   readonly reached: readonly string[];
   readonly missed: readonly string[];
-  /** How often each kind of fault was done to the world. */
+  /** The number of injected faults, by kind. */
   readonly faults: Readonly<Record<string, number>>;
-  /** How often each failpoint ended a member, 0 for one that was only armed; absent if none was. */
+  /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
-  /** Empty if it passed. The first is the one to look at. */
+  /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
 
@@ -110,7 +113,7 @@ export interface Timing {
 const failuresMax = 3;
 const linesMax = 12;
 
-/** The result of a run that came to its end. */
+/** Summarizes a run that finished. */
 export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): SwarmResult {
   const { info } = file;
   const { scenario, seed, options, verdict, summary, sometimes } = info;
@@ -136,7 +139,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
   };
 }
 
-/** The result of a run that threw, or never ended. `origin` separates unrelated exceptions. */
+/** Summarizes a run that threw or timed out. `origin` separates unrelated exceptions. */
 export function brokenResult(
   run: { readonly scenario: string; readonly seed: string; readonly canary: boolean },
   options: RunOptions,
@@ -170,7 +173,7 @@ function faultsOf({ faultSchedule }: RunInfo): Record<string, number> {
   const counts = new Map<string, number>();
   for (const action of faultSchedule) {
     const { kind } = action;
-    // What the atlas allows is no fault yet.
+    // An `atlas` entry only configures which disk faults are allowed.
     if (!isAnnotation(action) && kind !== 'atlas') counts.set(kind, (counts.get(kind) ?? 0) + 1);
   }
   return sortedRecord(counts);
@@ -184,7 +187,7 @@ function failpointsOf(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
   return { failpoints: sortedRecord(counts) };
 }
 
-/** Keys in the order of their characters, so that equal counts are equal text. */
+/** Sorts the keys, so that equal counts serialize to equal JSON. */
 function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, number> {
   return Object.fromEntries([...counts].sort(([a], [b]) => compareStrings(a, b)));
 }
@@ -192,7 +195,7 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 function failuresOf({ verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
     return verdict.violations.slice(0, failuresMax).map((each) => failure(each));
-  // Nothing broke, and yet it did not pass: a check that came to no end.
+  // The run has no violation but did not pass, so some check was inconclusive.
   return verdict.checks
     .filter(({ status }) => status === 'unknown' || status === 'violated')
     .slice(0, failuresMax)
@@ -207,9 +210,9 @@ function failure(violation: Violation, origin?: string): Failure {
   return { ...violation, signature, details: violation.details.slice(0, linesMax) };
 }
 
-/** All results of a swarm, counted. */
+/** The aggregated results of a swarm. */
 export interface SwarmTally {
-  /** Without canaries. */
+  /** The number of runs, excluding canaries. */
   readonly runs: number;
   readonly failedRuns: number;
   readonly virtualNs: number;
@@ -218,10 +221,10 @@ export interface SwarmTally {
   readonly scenarios: readonly ScenarioTally[];
   readonly groups: readonly FailureGroup[];
   readonly faults: Readonly<Record<string, number>>;
-  /** How often each failpoint fired; empty where there are none. */
+  /** How often each armed failpoint fired. */
   readonly failpoints: Readonly<Record<string, number>>;
   readonly canary: CanaryTally;
-  /** The same run with two digests: what ran was not deterministic. */
+  /** Runs that gave different digests when repeated, which indicates nondeterminism. */
   readonly disagreements: readonly Disagreement[];
 }
 
@@ -231,21 +234,21 @@ export interface ScenarioTally {
   readonly failedRuns: number;
   readonly virtualNs: number;
   readonly traceEvents: number;
-  /** Of all its runs, one after another, in real time. */
+  /** The sum of its runs' wall times. */
   readonly wallMs: number;
   readonly goals: readonly GoalTally[];
 }
 
 export interface GoalTally {
   readonly goal: string;
-  /** Runs that reached it, of those that say whether they did. */
+  /** The number of runs that reached the goal, out of the `of` runs that finished. */
   readonly reached: number;
   readonly of: number;
 }
 
 export interface FailureGroup {
   readonly signature: string;
-  /** Of the run with the lowest seed. */
+  /** The failure of the group's first run, ordered by scenario and seed. */
   readonly example: Failure;
   readonly runs: readonly SwarmResult[];
 }
@@ -262,7 +265,7 @@ export interface Disagreement {
   readonly digests: readonly string[];
 }
 
-/** Counts results, in whatever order they came. The same run twice counts once. */
+/** Aggregates results given in any order. A repeated run counts once. */
 export function tally(results: readonly SwarmResult[]): SwarmTally {
   const { once, disagreements } = withoutRepeats([...results].sort(compareResults));
   const canaries = once.filter((result) => result.canary);
@@ -280,33 +283,33 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
     canary: {
       bug: canary.bug,
       runs: canaries.length,
-      // One that threw has found nothing: it is the swarm that is broken.
+      // A canary that threw has not detected the bug.
       found: canaries.filter(({ passed, digest }) => !passed && digest !== null).length,
     },
     disagreements,
   };
 }
 
-/** Why a swarm is red, a sentence each; none if it is green. */
-export function redReasons(counted: SwarmTally, goalRuns: number): StructuredMessage[] {
+/** Returns the reasons why a swarm failed. The list is empty if it passed. */
+export function failureReasons(counted: SwarmTally, goalRuns: number): StructuredMessage[] {
   const reasons: StructuredMessage[] = [];
-  const { failedRuns, runs, canary: watched, disagreements } = counted;
+  const { failedRuns, runs, canary: canaries, disagreements } = counted;
   if (failedRuns > 0)
     reasons.push(msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns, runs }));
   for (const { scenario, goal, of } of unreachedGoals(counted, goalRuns)) {
     reasons.push(
-      msg('swarm/goal-missed', '{scenario} never reached this in {runs} runs: {goal}', {
+      msg('swarm/goal-missed', '{scenario} never reached this goal in {runs} runs: {goal}', {
         scenario,
         runs: of,
         goal,
       }),
     );
   }
-  if (watched.runs > 0 && watched.found === 0) {
+  if (canaries.runs > 0 && canaries.found === 0) {
     reasons.push(
       msg('swarm/canary-missed', 'the canary, {bug}, was not found in {runs} runs', {
-        bug: watched.bug,
-        runs: watched.runs,
+        bug: canaries.bug,
+        runs: canaries.runs,
       }),
     );
   }
@@ -323,12 +326,16 @@ export function redReasons(counted: SwarmTally, goalRuns: number): StructuredMes
 }
 
 /**
- * A goal that fewer than so many runs of its scenario could reach is not judged: chance may have missed it. The rarest of the catalogue is
- * reached by one run in eight (measured over 1,100 runs): 10 runs miss it in one swarm of four, 30 in one of fifty.
+ * The number of runs that a scenario needs before an unreached goal fails the swarm. The rarest built-in goal
+ * is reached by one run in eight (measured over 1,100 runs). So 10 runs miss it with probability 1/4, and 30
+ * runs with probability 1/50.
  */
 export const goalRunsDefault = 30;
 
-/** Goals that no run reached though at least `goalRuns` could. With 0, none: goals are not judged. */
+/**
+ * Returns the goals that were never reached in at least `goalRuns` runs. A `goalRuns` of 0 disables this
+ * check.
+ */
 export function unreachedGoals(
   { scenarios }: SwarmTally,
   goalRuns: number,
@@ -339,18 +346,18 @@ export function unreachedGoals(
   );
 }
 
-/** Names a run within a campaign. */
+/** Identifies a run within a campaign. */
 export function runKey(result: Pick<SwarmResult, 'scenario' | 'seed' | 'canary'>): string {
   return `${result.canary ? 'canary ' : ''}${result.scenario}/${result.seed}`;
 }
 
-/** Names a run among those of all campaigns: what its digest is a function of. */
+/** Identifies a run across campaigns, by all inputs that determine its digest. */
 function wholeKey(result: SwarmResult): string {
   const { members, clients, durationMs, bugs } = result;
   return [runKey(result), members, clients, durationMs, ...bugs].join(' ');
 }
 
-/** Seeds of swarms are numbers. */
+/** Orders results. A swarm's seeds are numeric. */
 function compareResults(a: SwarmResult, b: SwarmResult): number {
   return (
     compareStrings(a.scenario, b.scenario) ||
@@ -370,7 +377,7 @@ function withoutRepeats(sorted: readonly SwarmResult[]): {
     const known = seen.get(key);
     const digests = known?.digests ?? new Set<string>();
     if (result.digest !== null) digests.add(result.digest);
-    // A run that failed is not hidden by one that passed.
+    // If a repeated run both passed and failed, keep the failure.
     if (known === undefined || (known.first.passed && !result.passed))
       seen.set(key, { first: result, digests });
   }
@@ -415,7 +422,7 @@ function goalsOf(runs: readonly SwarmResult[]): GoalTally[] {
     .sort((a, b) => compareStrings(a.goal, b.goal));
 }
 
-/** The most frequent first. */
+/** Groups failed runs by signature, largest group first. */
 function groupsOf(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.filter(({ failures }) => failures.length > 0);
   const bySignature = grouped(failed, ({ failures }) => (failures[0] as Failure).signature);

@@ -1,36 +1,36 @@
 /**
- * The results of a swarm: lines of JSON, only ever appended. Each session writes a line that says what it runs, then one line per run.
- * A process that is killed leaves at most one line unfinished, at the end.
+ * The results file of a swarm: append-only JSON lines. Each session writes a header line, then one line per
+ * run. A killed process leaves at most one incomplete line, at the end.
  */
 import * as z from 'zod';
 import { fromText } from '../../core/base/bytes.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { MessageError, msg } from '../base/message.ts';
-import { parsedJson } from '../trace/outside.ts';
+import { parseUntrustedJson } from '../trace/untrusted_input.ts';
 import { violationSchema } from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 
 export const resultsVersion = 2;
 
-/** What must be the same for results to be results of one campaign. */
+/** A session's header. It has the settings that must match for results to belong to the same campaign. */
 export interface SessionLine {
   readonly kind: 'detcd swarm';
   readonly version: number;
   readonly build: string;
-  /** Sizes that are not the scenarios' own. */
+  /** Overrides of the scenarios' sizes. */
   readonly members?: number;
   readonly clients?: number;
   readonly durationMs?: number;
   readonly bugs: readonly string[];
-  /** Scenarios that are not of the catalogue. */
+  /** The files of scenarios that are not built in, by scenario name. */
   readonly sources: Readonly<Record<string, SessionSource>>;
-  /** How many runs of a scenario it takes to judge its goals; 0 if they are not judged. */
+  /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
   readonly goalRuns: number;
   readonly jobs: number;
   readonly shard: Shard;
-  /** Older builds don't say them. */
+  /** Absent in files from older builds. */
   readonly scenarios?: readonly string[];
-  /** How many runs the file has when its part of the campaign is done; none if the clock ends it. */
+  /** The number of runs in the file once this shard is complete. Absent for a time-limited swarm. */
   readonly runs?: number;
 }
 
@@ -48,13 +48,13 @@ export interface ResultsFile {
   readonly path: string;
   readonly sessions: readonly SessionLine[];
   readonly results: readonly SwarmResult[];
-  /** Real time of all sessions, each from its start to its last result. */
+  /** The total wall time of all sessions, each measured from its start to its last result. */
   readonly elapsedMs: number;
-  /** Bytes of the lines that are whole. */
+  /** The size in bytes of the complete lines. */
   readonly wholeBytes: number;
 }
 
-/** A damaged file of results. The message names the file and the line. */
+/** An invalid results file. The message names the file and the line. */
 export class ResultsError extends MessageError {
   override readonly name = 'ResultsError';
 }
@@ -100,8 +100,8 @@ const runSchema = z.object({
 
 const lineSchema = z.discriminatedUnion('kind', [sessionSchema, runSchema]);
 
-/** Parses a file of results, without its last line if that is unfinished. Throws ResultsError. */
-export function parsedResults(path: string, text: string): ResultsFile {
+/** Parses a results file, ignoring an incomplete last line. Throws ResultsError. */
+export function parseResults(path: string, text: string): ResultsFile {
   const sessions: SessionLine[] = [];
   const results: SwarmResult[] = [];
   let [elapsedMs, sessionMs, wholeBytes] = [0, 0, 0];
@@ -128,7 +128,7 @@ export function parsedResults(path: string, text: string): ResultsFile {
 function parseLine(path: string, line: number, json: string): SessionLine | RunLine {
   let value: unknown;
   try {
-    value = parsedJson(json);
+    value = parseUntrustedJson(json);
   } catch {
     throw new ResultsError(
       msg('results/not-json', '{path}: line {line}: expected a line of `detcd swarm`, found no JSON', {

@@ -1,12 +1,15 @@
 /**
- * Going to any time of a run, and forking it there. Worlds can't be cloned (scripts are generators, members hold closures), but they are cheap to
- * run again: some stand still along the way, and a seek runs the nearest one before it forward. It is gone from its place then; `refill` brings
- * another there, bit by bit, whenever the caller has time.
+ * Seeks to any time of a run, and forks it there.
+ *
+ * A world cannot be cloned, because scripts are generators and members hold closures, but it is cheap to run
+ * again. So the timeline keeps keyframes: copies of the run that are paused at different times. A seek
+ * consumes the nearest earlier keyframe and runs it forward. `refill` rebuilds that keyframe incrementally
+ * when the caller is idle.
  *
  *     0 s      2 s      4 s      6 s      8 s
- *     w        w        w        w        w        worlds that stand still
- *                       ---> 5 s                   a seek takes one from its place
- *                       w'                         and later another is brought there
+ *     k        k        k        k        k        keyframes
+ *                       ---> 5 s                   a seek consumes one
+ *                       k'                         and refill later replaces it
  */
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -16,131 +19,133 @@ import type { RunFile } from '../trace/codec.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 
-/**
- * More worlds than this cost more than they gain: all of them are live memory, and what the slowest of many seeks waits for is that the
- * collector of garbage goes through it.
- */
+/** More keyframes make seeks slower: they are all live memory, and GC pauses dominate the slowest seeks. */
 const defaultKeyframes = 48;
 
-/** For all worlds that stand still together. */
+/** The memory budget of all keyframes together. */
 const defaultMegabytes = 384;
 
-/** With a clock: the way from one world to the next, to which the collector of garbage adds up to 90 ms. */
+/** The wall time to run from one keyframe to the next, when a clock is given. GC adds up to 90 ms. */
 const defaultMsApart = 15;
 
-/** A world of the catalogue without its files; and what a byte on its disks costs beside, for the page cache and the state that was read. */
+/**
+ * Estimates of a keyframe's memory: the size of a built-in scenario's world without files, and the extra
+ * bytes per byte on disk, for the page cache and the loaded state.
+ */
 const worldBytes = 3_000_000;
 const bytesPerDiskByte = 1.6;
 
-/** So many events take some 15 ms. */
+/** This many events take about 15 ms. */
 const defaultEventsApart = 8000;
 
-/** A start reads and applies its log again: that costs about two events an entry, and most of a story with many crashes. */
+/**
+ * A restart replays its log at a cost of about two events per entry. This dominates runs with many crashes.
+ */
 const eventsPerEntryRead = 2;
 
-/** How often the first run of all is asked how many events there were. */
-const marks = 1024;
+/** The number of times that the survey samples the work done so far. */
+const surveySteps = 1024;
 
 export interface TimelineOptions {
-  /** How many worlds stand still along the run at most: more make seeking quicker and take more memory. */
-  readonly keyframes?: number;
-  /** From each to the next there are at least so many events, if there is no clock. */
+  /** The maximum number of keyframes (default 48). More make seeks faster and use more memory. */
+  readonly keyframesMax?: number;
+  /** The minimum number of events between keyframes (default 8,000). Used only without `clock`. */
   readonly eventsApart?: number;
   /**
-   * Real time in ms, to measure what it costs to run each part of the run: a restart that reads a long log is many events' work. It decides
-   * only where worlds stand still, never what happens in them.
+   * Returns wall time in milliseconds, for measuring the cost of each part of the run more exactly than by
+   * counting events. It affects only where keyframes are placed, never the run itself.
    */
   readonly clock?: () => number;
-  /** From each to the next it takes at least so many ms, by that clock. */
+  /** The minimum wall time between keyframes (default 15). Used only with `clock`. */
   readonly msApart?: number;
-  /** What the worlds may take together, by an estimate. */
+  /** The estimated memory that all keyframes may use together (default 384). */
   readonly megabytes?: number;
 }
 
-/** A world at a virtual time. It may be looked at until the next seek. */
-interface Moment {
+/** A run that is paused at a virtual time. It is valid until the next seek. */
+interface SeekResult {
   readonly run: Run;
-  /** Where it stands: the time that was asked for, or the end of the load if that is earlier. */
+  /** The requested time, or the end of the fault phase if that is earlier. */
   readonly nowNs: number;
-  /** Virtual time, and events of the trace, that had to be run to come here. */
+  /** The virtual time that this seek had to simulate. `ranEvents` is the same in trace events. */
   readonly ranNs: number;
   readonly ranEvents: number;
 }
 
-/** A world on its way to its place, or beyond it. */
-interface Walking {
+/** A copy of the run that is being advanced. */
+interface AdvancingRun {
   readonly run: Run;
   nowNs: number;
 }
 
-/** The first run of all: how much there is to do until when. */
-interface Survey extends Walking {
-  /** Rows of the trace that are counted. */
-  looked: number;
+/** The first complete run, which measures how work is distributed over virtual time. */
+interface Survey extends AdvancingRun {
+  /** The number of trace events counted so far. */
+  eventsCounted: number;
   work: number;
-  /** After every step of time. */
+  /** The cumulative work after each time step. */
   readonly workAt: number[];
-  /** On all disks together, summed up over the steps. */
+  /** The bytes used on all disks, summed over all time steps. */
   diskBytes: number;
 }
 
-/** Where a world is to stand still. */
-interface Place {
+/** A keyframe's time, and its paused run unless a seek has consumed it. */
+interface Keyframe {
   readonly atNs: number;
   run: Run | null;
 }
 
 /**
- * A run at any of its times. The first thing that `refill` does is to run the whole once: then it knows how much work there is when, and the
- * places are as far apart in work, not in time, for a second of an election storm costs ten of a calm one.
+ * Random access to the states of a run. `refill` first surveys the whole run, then spaces the keyframes
+ * evenly by work rather than by time. A second of an election storm costs ten times as much as a quiet one.
  */
 export class Timeline {
   readonly request: RunRequest;
-  private readonly keyframes: number;
-  /** How much work there is at least from a place to the next: ms if there is a clock, else events. */
+  private readonly keyframesMax: number;
+  /** The minimum work between keyframes: milliseconds with a clock, else events. */
   private readonly apart: number;
   private readonly clock: (() => number) | undefined;
   private readonly bytesMax: number;
-  /** Ascending; the first stands at the start. None before the whole was run once. */
-  private places: readonly Place[] = [];
+  /** In ascending order, starting at time 0. Empty until the survey is complete. */
+  private slots: readonly Keyframe[] = [];
   private survey: Survey | null;
-  /** The whole run, once it is known. All worlds begin alike, so they share its records. */
+  /** The survey's completed run. Every keyframe is a prefix of it, so they all share its records. */
   private whole: Run | null = null;
-  /** The world of the last seek. */
-  private visited: Walking | null = null;
-  private filling: (Walking & { readonly place: Place }) | null = null;
+  /** The run that the last seek returned. */
+  private visited: AdvancingRun | null = null;
+  private filling: (AdvancingRun & { readonly keyframe: Keyframe }) | null = null;
   private endNs: number;
 
   constructor(request: RunRequest, options: TimelineOptions = {}) {
-    const { keyframes = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
+    const { keyframesMax = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
     const { msApart = defaultMsApart, megabytes = defaultMegabytes } = options;
     this.apart = clock === undefined ? eventsApart : msApart;
-    assert(keyframes >= 1 && this.apart > 0, 'a timeline has a keyframe, and work between two');
+    assert(keyframesMax >= 1 && this.apart > 0, 'a timeline needs at least one keyframe and a positive keyframe spacing');
     this.request = request;
     this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
-    this.keyframes = keyframes;
+    this.keyframesMax = keyframesMax;
     this.clock = clock;
     this.bytesMax = megabytes * 1_000_000;
-    this.survey = { run: openRun(request), nowNs: 0, looked: 0, work: 0, workAt: [0], diskBytes: 0 };
+    this.survey = { run: openRun(request), nowNs: 0, eventsCounted: 0, work: 0, workAt: [0], diskBytes: 0 };
   }
 
-  /** Worlds in memory. */
+  /** The number of copies of the run in memory. */
   get worlds(): number {
-    const standing = this.places.filter(({ run }) => run !== null).length;
-    const walking = [this.visited, this.filling, this.survey].filter((world) => world !== null).length;
-    return standing + walking;
+    const paused = this.slots.filter(({ run }) => run !== null).length;
+    const advancing = [this.visited, this.filling, this.survey].filter((world) => world !== null).length;
+    return paused + advancing;
   }
 
-  /** When worlds stand still, ascending; empty as long as that is not known. */
-  get placesNs(): readonly number[] {
-    return this.places.map(({ atNs }) => atNs);
+  /** The keyframes' times in ascending order. Empty until the survey is complete. */
+  get keyframeTimesNs(): readonly number[] {
+    return this.slots.map(({ atNs }) => atNs);
   }
 
   /**
-   * The world at this time, every event of that time included: the nearest before it is run forward, or a new one from the start if
-   * there is none.
+   * Returns the run at `atNs`, including all events of that time. It runs the nearest earlier keyframe
+   * forward, or a new run if there is none.
    */
-  seek(atNs: number): Moment {
+  seek(atNs: number): SeekResult {
     const world = this.take(atNs);
     const { trace } = world.run;
     const [fromNs, fromEvents] = [world.nowNs, trace.length];
@@ -150,42 +155,45 @@ export class Timeline {
     return { run: world.run, nowNs: world.nowNs, ranNs: world.nowNs - fromNs, ranEvents };
   }
 
-  /** Runs `sliceNs` of virtual time towards a world in every place. False when there is nothing left to do. */
+  /**
+   * Spends `sliceNs` of virtual time on the survey or on a missing keyframe. Returns false if none is
+   * missing.
+   */
   refill(sliceNs = 1000 * nsPerMs): boolean {
     if (this.survey !== null) {
-      this.goOnWithSurvey(this.survey, sliceNs);
+      this.advanceSurvey(this.survey, sliceNs);
       return true;
     }
     this.filling ??= this.nextFilling();
     const { filling } = this;
     if (filling === null) return false;
-    const { place } = filling;
-    filling.nowNs = filling.run.runUntil(Math.min(place.atNs, filling.nowNs + sliceNs));
-    if (filling.nowNs >= place.atNs) {
+    const { keyframe } = filling;
+    filling.nowNs = filling.run.runUntil(Math.min(keyframe.atNs, filling.nowNs + sliceNs));
+    if (filling.nowNs >= keyframe.atNs) {
       if (this.whole !== null) filling.run.shareWith(this.whole);
       for (const disk of filling.run.disks) disk.settle();
-      place.run = filling.run;
+      keyframe.run = filling.run;
       this.filling = null;
     }
     return true;
   }
 
-  private goOnWithSurvey(survey: Survey, sliceNs: number): void {
-    const stepNs = Math.ceil(this.endNs / marks);
+  private advanceSurvey(survey: Survey, sliceNs: number): void {
+    const stepNs = Math.ceil(this.endNs / surveySteps);
     const towardsNs = Math.min(this.endNs, survey.nowNs + sliceNs);
     const { trace, disks } = survey.run;
     while (survey.nowNs < towardsNs) {
       const nextNs = Math.min(this.endNs, survey.nowNs + stepNs);
       const beganMs = this.clock?.() ?? 0;
       survey.nowNs = survey.run.runUntil(nextNs);
-      survey.work += this.clock === undefined ? workIn(trace, survey.looked) : this.clock() - beganMs;
-      survey.looked = trace.length;
+      survey.work += this.clock === undefined ? workIn(trace, survey.eventsCounted) : this.clock() - beganMs;
+      survey.eventsCounted = trace.length;
       survey.workAt.push(survey.work);
       for (const disk of disks) survey.diskBytes += disk.usedSpaceBytes;
-      // A run in which something broke ends before its time: then there are no later places.
+      // A violation ends the fault phase early, so no later keyframes are needed.
       if (survey.nowNs < nextNs) this.endNs = survey.nowNs;
       if (survey.nowNs >= this.endNs) {
-        this.places = this.chosenPlaces(survey, stepNs);
+        this.slots = this.placeKeyframes(survey, stepNs);
         this.whole = survey.run;
         this.survey = null;
         return;
@@ -193,10 +201,10 @@ export class Timeline {
     }
   }
 
-  /** As much work from each to the next, and no more of them than there is memory for. */
-  private chosenPlaces({ workAt, work: total, diskBytes }: Survey, stepNs: number): Place[] {
+  /** Spaces the keyframes evenly by work, within the memory budget. */
+  private placeKeyframes({ workAt, work: total, diskBytes }: Survey, stepNs: number): Keyframe[] {
     const eachBytes = worldBytes + (bytesPerDiskByte * diskBytes) / workAt.length;
-    const most = Math.min(this.keyframes, Math.floor(this.bytesMax / eachBytes));
+    const most = Math.min(this.keyframesMax, Math.floor(this.bytesMax / eachBytes));
     const count = Math.max(1, Math.min(most, Math.floor(total / this.apart)));
     const times = new Set<number>();
     for (let i = 0; i < count; i++) {
@@ -207,71 +215,71 @@ export class Timeline {
   }
 
   /**
-   * A world of its own that has run until just before the fork's time and goes on otherwise: `close` gives its file. `recorded` is the
-   * record of this timeline's run. Throws ForkError.
+   * Returns an independent run that is paused just before the fork's time, with the fork's faults scheduled.
+   * `close` finishes it. `recorded` is the fault schedule of this timeline's run. Throws ForkError.
    */
   fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
     if (fork.atNs < 1 || fork.atNs > this.endNs)
       throw new ForkError(
-        `expected a time until the load ends at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
+        `expected a time no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
     const { run } = this.hasFaultsOf(fork)
       ? this.take(fork.atNs - 1)
       : { run: openRun(beginningOf(this.request, recorded, fork.rest)) };
     run.runUntil(fork.atNs - 1);
-    run.trace.writeAlone();
+    run.trace.unshareColumns();
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
-    goOnOtherwise(run, fork);
+    applyFork(run, fork);
     return run;
   }
 
-  /** Whether the worlds here have the faults before them that the fork goes on with: a script, or a list. */
+  /** Whether the keyframes use the fault source that the fork needs: the nemesis, or a recorded schedule. */
   private hasFaultsOf({ rest }: Fork): boolean {
     const isScript = this.request.faultSchedule === undefined;
     return rest === 'nothing' || isScript === (rest === 'nemesis');
   }
 
-  /** The nearest world at or before a time, taken away from where it was; a new one if there is none. */
-  private take(atNs: number): Walking {
+  /** Consumes the nearest run at or before `atNs`. Opens a new run if there is none. */
+  private take(atNs: number): AdvancingRun {
     const { visited } = this;
-    const place = this.places.findLast((each) => each.run !== null && each.atNs <= atNs);
-    if (visited !== null && visited.nowNs <= atNs && visited.nowNs >= (place?.atNs ?? 0)) {
+    const keyframe = this.slots.findLast((each) => each.run !== null && each.atNs <= atNs);
+    if (visited !== null && visited.nowNs <= atNs && visited.nowNs >= (keyframe?.atNs ?? 0)) {
       this.visited = null;
       return visited;
     }
-    if (place === undefined || place.run === null) return { run: this.open(), nowNs: 0 };
-    const { run } = place;
-    place.run = null;
-    return { run, nowNs: place.atNs };
+    if (keyframe === undefined || keyframe.run === null) return { run: this.open(), nowNs: 0 };
+    const { run } = keyframe;
+    keyframe.run = null;
+    return { run, nowNs: keyframe.atNs };
   }
 
-  /** A new world for the place that misses one: the nearest to where the person looks, of two the earlier. */
-  private nextFilling(): (Walking & { readonly place: Place }) | null {
-    const lookedNs = this.visited?.nowNs ?? 0;
-    let best: Place | null = null;
-    for (const place of this.places) {
-      if (place.run !== null) continue;
-      if (best === null || Math.abs(place.atNs - lookedNs) < Math.abs(best.atNs - lookedNs)) best = place;
+  /** Starts rebuilding the missing keyframe nearest to the last seek. A tie goes to the earlier one. */
+  private nextFilling(): (AdvancingRun & { readonly keyframe: Keyframe }) | null {
+    const lastSeekNs = this.visited?.nowNs ?? 0;
+    let best: Keyframe | null = null;
+    for (const keyframe of this.slots) {
+      if (keyframe.run !== null) continue;
+      if (best === null || Math.abs(keyframe.atNs - lastSeekNs) < Math.abs(best.atNs - lastSeekNs)) best = keyframe;
     }
-    return best === null ? null : { run: this.open(), nowNs: 0, place: best };
+    return best === null ? null : { run: this.open(), nowNs: 0, keyframe: best };
   }
 
-  /** A new world at the start of the run. */
+  /** Opens a new copy of the run at time 0. */
   private open(): Run {
     const run = openRun(this.request);
-    if (this.whole !== null) run.trace.writeInto(this.whole.trace);
+    if (this.whole !== null) run.trace.shareColumns(this.whole.trace);
     return run;
   }
 }
 
-/** The whole file of a fork of a run, from its start. */
+/** Runs a fork from time 0 to its end. */
 export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[], fork: Fork): RunFile {
-  return new Timeline(beginningOf(request, recorded, fork.rest), { keyframes: 1 })
+  return new Timeline(beginningOf(request, recorded, fork.rest), { keyframesMax: 1 })
     .fork(fork, recorded)
     .close();
 }
 
-/** What the rows from here on cost to run again, in events. */
+/** Estimates the cost, in events, of simulating the trace from row `from` onwards. */
 function workIn(trace: Trace, from: number): number {
   let work = trace.length - from;
   for (let row = from; row < trace.length; row++)
@@ -279,38 +287,46 @@ function workIn(trace: Trace, from: number): number {
   return work;
 }
 
-/** What happens after the moment of a fork, beside what is given. */
-export type Rest =
-  /** The faults of the run that is forked go on as they were recorded. */
+/** Which faults follow the fork's time, in addition to the fork's own. */
+export type ForkContinuation =
+  /** The original run's faults continue as recorded. */
   | 'recorded'
-  /** No faults but the given ones. */
+  /** No other faults follow. */
   | 'nothing'
-  /** The scenario's nemesis goes on, sees the changed world, and may do something else. Only for a run whose faults are its. */
+  /**
+   * The nemesis continues and reacts to the changed run. The original's faults must have come from that
+   * nemesis.
+   */
   | 'nemesis';
 
 export interface Fork {
   /**
-   * Events before this virtual time are as they were; what is given for this time comes before all other events of the time, but
-   * after the recorded faults of the time.
+   * Events before this virtual time are unchanged. New faults at this time apply after the recorded faults of
+   * the same time, and before all other events.
    */
   readonly atNs: number;
-  readonly rest: Rest;
+  readonly rest: ForkContinuation;
   readonly faultSchedule: readonly ScheduledFault[];
 }
 
-/** A fork that can't be: its interventions lie before it, or the nemesis it is to go on with did not do what was recorded. */
+/**
+ * An invalid fork: a fault precedes the fork's time, or the nemesis does not reproduce the recorded faults.
+ */
 export class ForkError extends Error {
   override readonly name = 'ForkError';
 }
 
-/** The whole list of a fork as data. Not for `nemesis`, whose further faults are known only by running it. */
-export function forkedList(
+/**
+ * Returns a fork's complete fault schedule. Not valid for `nemesis`, whose faults are known only by running
+ * it.
+ */
+export function forkedSchedule(
   recorded: readonly ScheduledFault[],
   { atNs, rest, faultSchedule }: Fork,
 ): readonly ScheduledFault[] {
   checkTimes(atNs, faultSchedule);
   const kept = rest === 'recorded' ? recorded : recorded.filter((each) => each.atNs < atNs);
-  // Stable: at one time the recorded ones come first, and each list keeps its order.
+  // The sort is stable, so at equal times the recorded faults come first and each list keeps its order.
   return [...kept, ...faultSchedule].sort((a, b) => a.atNs - b.atNs);
 }
 
@@ -318,34 +334,37 @@ function checkTimes(atNs: number, faultSchedule: readonly ScheduledFault[]): voi
   const early = faultSchedule.find((each) => each.atNs < atNs);
   if (early === undefined) return;
   throw new ForkError(
-    `${early.kind} at ${early.atNs / 1e9} s: a fork at ${atNs / 1e9} s changes nothing before its own time`,
+    `${early.kind} at ${early.atNs / 1e9} s: a fork at ${atNs / 1e9} s cannot add a fault before its own time`,
   );
 }
 
 /**
- * Goes on otherwise from where an open run stands: just before `atNs`. `request` is what was opened. Afterwards `run.close()` gives the
- * fork's file, an ordinary one.
+ * Schedules a fork's faults on a run that is paused before `atNs`. `run.close()` then returns an ordinary
+ * trace.
  */
-function goOnOtherwise(run: Run, { atNs, rest, faultSchedule }: Fork): void {
+function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
   checkTimes(atNs, faultSchedule);
   const { nowNs } = run;
   if (nowNs >= atNs)
-    throw new ForkError(`the run stands at ${nowNs / 1e9} s already, the fork is at ${atNs / 1e9} s`);
+    throw new ForkError(`the run is already at ${nowNs / 1e9} s, but the fork is at ${atNs / 1e9} s`);
   if (rest === 'nothing') run.stopNemesis();
-  run.scheduleInterventions([...faultSchedule].sort((a, b) => a.atNs - b.atNs));
+  run.scheduleFaults([...faultSchedule].sort((a, b) => a.atNs - b.atNs));
 }
 
-/** The request that runs a fork's beginning. With `nemesis` the scenario's own script runs from the start, else the record is played. */
-export function beginningOf(request: RunRequest, recorded: readonly ScheduledFault[], rest: Rest): RunRequest {
+/**
+ * Returns the request that runs the part before a fork: with the nemesis for `nemesis`, else with the
+ * recorded schedule.
+ */
+export function beginningOf(request: RunRequest, recorded: readonly ScheduledFault[], rest: ForkContinuation): RunRequest {
   const { faultSchedule: _, ...live } = request;
   return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
 }
 
-/** Throws ForkError unless what the nemesis did until now is what was recorded. */
+/** Throws ForkError unless the faults injected before `atNs` equal the recorded ones. */
 export function checkSameBeginning(run: Run, recorded: readonly ScheduledFault[], atNs: number): void {
   const before = JSON.stringify(recorded.filter((each) => each.atNs < atNs));
   if (JSON.stringify(run.faultSchedule) === before) return;
   throw new ForkError(
-    'the faults of this run are not those of its scenario (it was shortened or forked), so its nemesis can not go on; go on with the recorded faults, or with none',
+    'the nemesis cannot continue, because this run was shrunk or forked and has other faults: continue with the recorded faults, or with none',
   );
 }

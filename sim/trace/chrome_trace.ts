@@ -1,12 +1,14 @@
 /**
- * A run in Chrome's trace event format, which Perfetto (ui.perfetto.dev) and chrome://tracing open: a process per lane; members' roles and
- * clients' operations as slices, messages as arrows, fsyncs as spans, faults and violations as marks across all.
+ * Exports a run in Chrome's trace event format, for Perfetto (ui.perfetto.dev) and chrome://tracing.
+ *
+ * Each lane becomes a process. Roles and client operations become slices, messages become flow arrows, fsyncs
+ * become async spans, and faults and violations become global instant events.
  */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
-import { argument, Kind, ownMessageTypes, roleNames, statusNames } from './kinds.ts';
+import { argument, Kind, customMessageTypes, roleNames, statusNames } from './kinds.ts';
 import type { RecordedEvents, RecordedRun } from './run_info.ts';
 
-/** Threads of a member's process. Clients have one per history process. */
+/** The thread ids of a member's process. A client has one thread per history process instead. */
 const Thread = { role: 1, messages: 2 } as const;
 
 interface OpenSlice {
@@ -16,10 +18,12 @@ interface OpenSlice {
 
 type Args = Readonly<Record<string, string | number>>;
 
-/** Microseconds, as the format wants them; nanoseconds are the decimals. */
+/** The format measures time in microseconds, and allows fractions. */
 const micros = (ns: number): number => ns / 1000;
 
-/** A message has no length of its own at its ends, but an arrow needs a slice to begin and end at. */
+/**
+ * Sending and receiving take no time, but a flow arrow must attach to a slice. This is that slice's length.
+ */
 const endNs = 1000;
 
 const roleRole = argument('role', 'role');
@@ -142,7 +146,7 @@ class Writer {
     const kind = trace.kinds[send];
     if (kind === undefined) return 'message';
     const type = trace.arg(send, sendType);
-    const own = this.ownTypes[type - ownMessageTypes.first];
+    const own = this.ownTypes[type - customMessageTypes.first];
     if (kind === Kind.send) return messageTypeNames[type] ?? own ?? 'message';
     return kind === Kind.requestSend ? 'request' : 'response';
   }
@@ -172,7 +176,7 @@ function flow(id: number, pid: number, atNs: number): Args {
 
 const eventsPerPiece = 2000;
 
-/** The whole file in pieces. */
+/** Yields the JSON file in chunks. */
 export function* chromeTrace({ info, trace }: RecordedRun): Generator<string, void> {
   const { build, scenario, seed, digest } = info;
   const otherData = JSON.stringify({ build, scenario, seed, digest });

@@ -1,24 +1,32 @@
 /**
- * The trace file; its version is `traceVersion`, which stands with the kinds:
+ * Encodes and decodes the binary trace file. Its version is `traceVersion` in kinds.ts.
  *
  *     "detcdtrc" | u32 version | sections, each: u32 length, bytes, u32 crc32c(bytes)
  *
- * all u32 little-endian. Sections in order: run info (UTF-8 JSON), kinds, lanes, times (delta to the row before, ns), causes
- * (distance back, 0 for none), one column per kind and argument (zigzag delta to the same argument of the kind's last row),
- * texts. Columns are varints. Files are usually wrapped in gzip; that is the caller's business.
+ * Every u32 is little-endian. The sections are, in order:
  *
- * There is one reader, by columns: a file's numbers go straight into typed arrays, because a million events must be read within a second.
- * The page draws from these arrays (`decodeColumns`); whoever compares or replays runs wants a `Trace` made of them (`decodeRunFile`).
+ * - the run info, as UTF-8 JSON
+ * - event kinds and lanes
+ * - times, each as the nanoseconds since the previous event
+ * - causes, each as the distance back to the causing event, or 0 for none
+ * - one column per kind and argument, as zigzag deltas from the previous event of that kind
+ * - the string table
+ *
+ * Columns hold varints. Callers usually gzip the file.
+ *
+ * The decoder reads straight into typed arrays, so that a million events load within a second. The viewer
+ * draws from those arrays (`decodeColumns`). Replay and comparison build a `Trace` from them
+ * (`decodeRunFile`).
  */
 import { assert } from '../../core/base/assert.ts';
 import { fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { arityOfKind, kindSchemas, traceVersion } from './kinds.ts';
-import { parsedJson } from '../../sim/trace/outside.ts';
+import { parseUntrustedJson } from './untrusted_input.ts';
 import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
-import { checkedInfo } from './run_info_schema.ts';
+import { parseRunInfo } from './run_info_schema.ts';
 
 const magic = 'detcdtrc';
 
@@ -27,17 +35,17 @@ export interface RunFile {
   readonly trace: Trace;
 }
 
-/** The events of a file in typed arrays, as much as the file holds and no more: a worker can hand them over without copying. */
+/** A file's events in exactly sized typed arrays, which a worker can transfer without copying. */
 export interface TraceColumns {
   readonly timesNs: Float64Array;
   readonly kinds: Uint8Array;
   readonly lanes: Uint16Array;
-  /** Index of the event that caused each, -1 for none. */
+  /** For each event, the index of the event that caused it, or -1. */
   readonly causes: Int32Array;
-  /** Where each event's arguments begin in `argumentsFlat`, as many as its kind declares. */
+  /** For each event, the offset of its arguments in `argumentsFlat`. Its kind determines their number. */
   readonly argumentStarts: Uint32Array;
   readonly argumentsFlat: Float64Array;
-  /** Where each text ends in `textBytes`: UTF-8, one after the other. A string is made only of what is shown. */
+  /** The end offset of each string in `textBytes`. Strings stay UTF-8 until the viewer displays them. */
   readonly textEnds: Uint32Array;
   readonly textBytes: Uint8Array;
 }
@@ -93,7 +101,7 @@ function encodeCauses(trace: RecordedEvents): Uint8Array {
   return out.finish();
 }
 
-/** So that twice the difference of two arguments is still exact. */
+/** The largest argument for which a zigzag delta (twice the difference of two arguments) is still exact. */
 const argumentMax = 2 ** 51;
 
 function encodeArguments(trace: RecordedEvents): Uint8Array[] {
@@ -105,7 +113,7 @@ function encodeArguments(trace: RecordedEvents): Uint8Array[] {
     const kindBefore = before[kind] as number[];
     for (let position = 0; position < kindColumns.length; position++) {
       const value = trace.arg(i, position);
-      assert(Math.abs(value) <= argumentMax, `trace argument ${value} is beyond 2^51`);
+      assert(Math.abs(value) <= argumentMax, `trace argument ${value} exceeds 2^51`);
       (kindColumns[position] as VarintWriter).signed(value - (kindBefore[position] as number));
       kindBefore[position] = value;
     }
@@ -124,7 +132,7 @@ function encodeStrings(trace: RecordedEvents): Uint8Array {
   return out.finish();
 }
 
-/** Reads a file back and checks its digest against its rows. Throws TraceFormatError. */
+/** Decodes a trace file and verifies its checksums and digest. Throws TraceFormatError. */
 export function decodeRunFile(bytes: Uint8Array): RunFile {
   const sections = readSections(bytes, true);
   const info = readInfo(sections[0] as Uint8Array);
@@ -133,7 +141,10 @@ export function decodeRunFile(bytes: Uint8Array): RunFile {
   return { info, trace };
 }
 
-/** The same as arrays. `verify`: whether checksums and digest are looked at. Throws TraceFormatError. */
+/**
+ * Decodes a trace file into typed arrays. `verify: false` skips checksums and digest. Throws
+ * TraceFormatError.
+ */
 export function decodeColumns(
   bytes: Uint8Array,
   verify = true,
@@ -152,7 +163,7 @@ function checkDigest({ digest }: RunInfo, found: string): void {
     );
 }
 
-/** Whether a file is one of JSON lines and not the columnar one: a JSON object begins it. */
+/** Whether a trace file is in the JSON lines format, which starts with `{`, rather than the binary one. */
 export function looksLikeLines(bytes: Uint8Array): boolean {
   return bytes[0] === 0x7b;
 }
@@ -220,7 +231,7 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
     throw new TraceFormatError(
       msg(
         'trace/truncated',
-        'cut short in section "{section}": expected 4 bytes at {at}, the file has {bytes}',
+        'truncated in section "{section}": expected 4 bytes at {at}, the file has {bytes}',
         { section: name, at, bytes: bytes.length },
       ),
     );
@@ -232,14 +243,14 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
 function readInfo(bytes: Uint8Array): RunInfo {
   let value: unknown;
   try {
-    value = parsedJson(toText(fromBytes(bytes)));
+    value = parseUntrustedJson(toText(fromBytes(bytes)));
   } catch {
     throw new TraceFormatError(msg('trace/invalid-json', 'expected the run info to be JSON'));
   }
-  return checkedInfo(value);
+  return parseRunInfo(value);
 }
 
-/** Of the sections, those before the arguments: run info, kinds, lanes, times, causes. */
+/** The number of sections before the argument columns: run info, kinds, lanes, times and causes. */
 const headSections = 5;
 
 function readColumns(sections: readonly Uint8Array[]): TraceColumns {
@@ -259,7 +270,7 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
   const lanes = new Uint16Array(length);
   readNumbers(timeBytes, timesNs);
   readNumbers(causeBytes, causes);
-  // Where no lane takes two bytes, the bytes are the lanes.
+  // If every lane number fits in one byte, the varints are the lane numbers themselves.
   if (laneBytes.length === length) lanes.set(laneBytes);
   else readNumbers(laneBytes, lanes);
   let nowNs = 0;
@@ -269,7 +280,7 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
     const distance = causes[i] as number;
     if (distance < 0 || distance > i)
       throw new TraceFormatError(
-        msg('trace/invalid-cause', 'expected the cause of event {event} to be before it, found another', {
+        msg('trace/invalid-cause', 'the cause of event {event} is not an earlier event', {
           event: i,
         }),
       );
@@ -283,7 +294,7 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
   return { timesNs, kinds, lanes, causes, ...readArguments(sections, kinds, counts), ...texts };
 }
 
-/** A number takes a byte at least: before memory is taken for as many as there should be, it is seen that they can be there. */
+/** Checks that each section is long enough, at one byte per varint, before memory is allocated for it. */
 function checkSizes(sections: readonly Uint8Array[], length: number, counts: Uint32Array): void {
   const ofKinds = kindSchemas.flatMap(({ args }, kind) => args.map(() => counts[kind] as number));
   const expected = [0, length, length, length, length, ...ofKinds, 1];
@@ -338,8 +349,8 @@ function readNumbers(bytes: Uint8Array, into: Float64Array | Int32Array | Uint16
 }
 
 /**
- * Every argument's column. The events of a kind have theirs one after the other, so that memory is written as it lies; each event is told
- * where its own begin.
+ * Decodes all argument columns. The output is grouped by event kind, which keeps writes sequential.
+ * `argumentStarts` records where each event's arguments are.
  */
 function readArguments(
   sections: readonly Uint8Array[],
@@ -371,7 +382,9 @@ function readArguments(
   return { argumentStarts, argumentsFlat };
 }
 
-/** Writes `count` numbers, each given by its zigzag distance to the one before, to `first` and then every `stride` places. */
+/**
+ * Decodes `count` zigzag deltas and writes the values to `into[first]`, `into[first + stride]`, and so on.
+ */
 function readSteps(
   bytes: Uint8Array,
   into: Float64Array,
@@ -401,7 +414,9 @@ function readSteps(
   checkEnd(at, end);
 }
 
-/** `byte`: the last of a number; `scale`: what the next one would have counted. */
+/**
+ * Validates a varint. `byte` is the last byte read, and `scale` is the weight that the next byte would have.
+ */
 function checkNumber(byte: number, scale: number): void {
   if (scale > 2 ** 63)
     throw new TraceFormatError(msg('trace/number-overflow', 'a column holds a number above 2^63'));
@@ -430,14 +445,14 @@ function readTexts(bytes: Uint8Array): Pick<TraceColumns, 'textEnds' | 'textByte
   };
   const count = number();
   if (count > bytes.length)
-    throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a text'));
+    throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a string'));
   const textEnds = new Uint32Array(count);
   const textBytes = new Uint8Array(bytes.length);
   let filled = 0;
   for (let id = 0; id < count; id++) {
     const length = number();
     if (at + length > bytes.length)
-      throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a text'));
+      throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a string'));
     textBytes.set(bytes.subarray(at, at + length), filled);
     at += length;
     filled += length;
@@ -446,7 +461,7 @@ function readTexts(bytes: Uint8Array): Pick<TraceColumns, 'textEnds' | 'textByte
   return { textEnds, textBytes: textBytes.slice(0, filled) };
 }
 
-/** The trace that these columns are of, with its digests. */
+/** Builds a `Trace`, including its digests, from decoded columns. */
 function traceOf(columns: TraceColumns): Trace {
   const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
   const trace = new Trace();
@@ -471,7 +486,7 @@ function eachText({ textEnds, textBytes }: TraceColumns, visit: (bytes: Uint8Arr
   }
 }
 
-/** As `Trace.digestText` of the trace that consists of these columns, without making it. */
+/** Computes the same value as `Trace.digestText` without building a `Trace`. */
 function digestOf(columns: TraceColumns): string {
   const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
   const rows = new Digest();
@@ -501,7 +516,7 @@ function foldText(into: Digest, bytes: Uint8Array): void {
   for (let at = 0; at < length; at++) into.fold(bytes[at] as number);
 }
 
-/** Growing byte buffer of LEB128 varints: the unit the trace file's columns are made of. */
+/** A growable buffer of LEB128 varints, which holds one column of the trace file. */
 class VarintWriter {
   private buffer = new Uint8Array(1024);
   length = 0;

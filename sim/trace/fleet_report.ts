@@ -1,17 +1,17 @@
-/** What a fleet has done, as `detcd fleet report` writes it and the page reads it. Times are ISO 8601. */
+/** A fleet's results. `detcd fleet report` writes it and the viewer reads it. Times are ISO 8601. */
 export interface FleetReport {
-  /** First, so that a file is known by its beginning. */
+  /** This field comes first, so that the first bytes of a file identify its format. */
   readonly kind: 'detcd fleet';
   readonly name: string;
   readonly at: string;
   readonly jobs: { readonly waiting: number; readonly running: number };
-  /** Those that ended a batch within the last hour. */
+  /** The machines that finished a batch within the last hour. */
   readonly machines: readonly { readonly name: string; readonly seedsPerHour: number }[];
-  /** Those that run for ever, then the newest. */
+  /** Continuous campaigns first, then the most recent ones. */
   readonly campaigns: readonly CampaignRow[];
-  /** The open ones first. */
+  /** Open failures come first. */
   readonly failures: readonly FleetFailure[];
-  /** In the newest batches: how many runs reached each goal, and how often each failpoint ended a member. */
+  /** For the most recent batches: how many runs reached each goal, and how often each failpoint fired. */
   readonly goals: Readonly<Record<string, number>>;
   readonly failpoints: Readonly<Record<string, number>>;
 }
@@ -20,11 +20,14 @@ export interface CampaignRow {
   readonly id: number;
   readonly build: string;
   readonly state: 'running' | 'done' | 'stopped';
-  /** Why a job of it last failed. */
-  readonly trouble: string | null;
-  /** Then a seed is a mistake that was made on purpose, and one that failed was found. */
+  /** The error of the campaign's last failed job, or null. */
+  readonly lastError: string | null;
+  /**
+   * Whether this is a mutation campaign. If so, each "seed" is a mutant, and a failed one is a detected
+   * mutant.
+   */
   readonly isMutants: boolean;
-  /** Null: for ever. */
+  /** The number of seeds to run, or null for a continuous campaign. */
   readonly seeds: number | null;
   readonly done: number;
   readonly failed: number;
@@ -32,14 +35,14 @@ export interface CampaignRow {
 
 export interface FleetFailure {
   readonly id: number;
-  readonly sentence: string;
-  /** How many seeds failed so; the rest is of the first. */
+  readonly message: string;
+  /** How many seeds failed this way. The remaining fields describe the first of them. */
   readonly seeds: number;
   readonly build: string;
-  readonly again: string;
+  readonly reproduce: string;
   readonly firstBad: string | null;
   readonly closedBy: string | null;
   readonly shrunk: readonly string[];
-  /** Where its trace is, from the report's own address. */
+  /** The URL of the failure's trace, relative to the report. */
   readonly trace: string | null;
 }

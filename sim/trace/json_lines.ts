@@ -1,18 +1,19 @@
 /**
- * A run as JSON lines, for other people's programs: a head, then a line per event with its arguments by name. Nothing is lost: read back
- * (`readJsonLines`) it is the same run, to the digest. See docs/reference/trace.md.
+ * The JSON lines trace format, for external tools: a header line, then one line per event with named
+ * arguments. It is lossless: `JsonLinesReader` restores the same run with the same digest. See
+ * docs/reference/trace.md.
  */
 import { printable } from '../../core/base/bytes.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from './codec.ts';
 import { argumentNames, Kind, kindSchemas, textArguments } from './kinds.ts';
-import { parsedJson } from '../../sim/trace/outside.ts';
+import { parseUntrustedJson } from './untrusted_input.ts';
 import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
-import { checkedInfo } from './run_info_schema.ts';
+import { parseRunInfo } from './run_info_schema.ts';
 
-/** Arguments whose numbers stand for names. */
+/** Enum arguments, with the name of each value. */
 const namedArguments: Readonly<Record<string, readonly string[]>> = {
   ...argumentNames,
   type: messageTypeNames,
@@ -22,21 +23,21 @@ const linesFormat = 'detcd trace lines';
 const linesVersion = 1;
 
 /** The first line. */
-interface LinesHead {
+interface LinesHeader {
   readonly format: typeof linesFormat;
   readonly version: number;
   readonly info: RunInfo;
-  /** The table of texts, if it is not what the events' texts make in the order of their first use. */
+  /** The string table. It is omitted if it equals the events' strings in order of first use. */
   readonly texts?: readonly string[];
 }
 
 const linesPerPiece = 2000;
 
-/** The whole file in pieces of whole lines. */
+/** Yields the file in chunks of whole lines. */
 export function* jsonLines(run: RecordedRun): Generator<string, void> {
   const { info, trace } = run;
   const texts = isInOrder(trace) ? {} : { texts: allTexts(trace) };
-  const head: LinesHead = { format: linesFormat, version: linesVersion, info, ...texts };
+  const head: LinesHeader = { format: linesFormat, version: linesVersion, info, ...texts };
   yield `${JSON.stringify(head)}\n`;
   const lanes = info.lanes.map(({ name }) => JSON.stringify(name));
   let piece = '';
@@ -49,7 +50,7 @@ export function* jsonLines(run: RecordedRun): Generator<string, void> {
   if (piece !== '') yield piece;
 }
 
-/** How an argument is written: as it is, as the name that its number stands for, or as a text. */
+/** Formats an argument as a number, an enum name or a string. */
 type Writer = (value: number, trace: RecordedEvents) => string;
 
 const writers: readonly (readonly (readonly [string, Writer])[])[] = kindSchemas.map(({ args }) =>
@@ -82,7 +83,7 @@ const textPositions = kindSchemas.map(({ args }) =>
   args.flatMap((name, position) => (textArguments.has(name) ? [position] : [])),
 );
 
-/** A reader that makes the table of texts from the events, in order, gets the same table. */
+/** Whether collecting the events' strings in order of first use rebuilds the same string table. */
 function isInOrder(trace: RecordedEvents): boolean {
   let known = 0;
   for (let event = 0; event < trace.length; event++) {
@@ -99,7 +100,10 @@ function allTexts(trace: RecordedEvents): string[] {
   return Array.from({ length: trace.textCount }, (_, id) => trace.textOf(id));
 }
 
-/** How an argument's value in a line becomes its number; throws what `ask` makes of it. */
+/**
+ * Converts an argument's JSON value to its number in the trace. `read` returns undefined for an invalid
+ * value.
+ */
 interface ArgumentReader {
   readonly name: string;
   readonly read: (value: unknown, trace: Trace) => number | undefined;
@@ -125,28 +129,28 @@ function readerOf(name: string): ArgumentReader['read'] {
 
 const kindNumbers: ReadonlyMap<unknown, number> = new Map(Object.entries(Kind));
 
-/** Takes a file of JSON lines line by line, and gives the run in the end. Every failure is a TraceFormatError that names the line. */
+/** Parses the JSON lines format: call `take` for each line, then `finish`. Both throw TraceFormatError. */
 export class JsonLinesReader {
   private readonly trace = new Trace();
   private info: RunInfo | null = null;
   private readonly lanes = new Map<unknown, number>();
   private line = 0;
 
-  /** The next line, without its end. Empty lines are nothing. */
+  /** Parses the next line, given without its line ending. Empty lines are ignored. */
   take(text: string): void {
     this.line++;
     if (text.trim() === '') return;
     const value = this.parsed(text);
-    if (this.info === null) this.takeHead(value);
+    if (this.info === null) this.takeHeader(value);
     else this.takeEvent(value);
   }
 
-  /** Checks the digest, so that a line that is missing or was changed does not go unnoticed. */
+  /** Returns the run. Verifies the digest, which detects missing and edited lines. */
   finish(): RunFile {
     const { info, trace } = this;
     if (info === null)
       throw new TraceFormatError(
-        msg('trace/empty', 'expected a head in the first line, found an empty file'),
+        msg('trace/empty', 'expected a header in the first line, found an empty file'),
       );
     if (trace.digestText !== info.digest)
       throw new TraceFormatError(
@@ -158,7 +162,7 @@ export class JsonLinesReader {
     return { info, trace };
   }
 
-  private wrong(expected: string, found: unknown): TraceFormatError {
+  private formatError(expected: string, found: unknown): TraceFormatError {
     const shown = JSON.stringify(found) ?? 'none';
     const cut = shown.length > 60 ? `${shown.slice(0, 60)}...` : shown;
     const what = this.info === null ? 'not a detcd trace: ' : '';
@@ -175,56 +179,56 @@ export class JsonLinesReader {
   private parsed(text: string): Readonly<Record<string, unknown>> {
     let value: unknown;
     try {
-      value = parsedJson(text);
+      value = parseUntrustedJson(text);
     } catch {
-      throw this.wrong('a JSON object', text);
+      throw this.formatError('a JSON object', text);
     }
-    if (typeof value !== 'object' || value === null) throw this.wrong('a JSON object', value);
+    if (typeof value !== 'object' || value === null) throw this.formatError('a JSON object', value);
     return value as Readonly<Record<string, unknown>>;
   }
 
-  private takeHead(value: Readonly<Record<string, unknown>>): void {
-    const head = value as unknown as Partial<LinesHead>;
-    if (head.format !== linesFormat) throw this.wrong(`a head with "format": "${linesFormat}"`, head.format);
-    if (head.version !== linesVersion) throw this.wrong(`"version": ${linesVersion}`, head.version);
-    this.info = checkedInfo(head.info);
+  private takeHeader(value: Readonly<Record<string, unknown>>): void {
+    const head = value as unknown as Partial<LinesHeader>;
+    if (head.format !== linesFormat) throw this.formatError(`a header with "format": "${linesFormat}"`, head.format);
+    if (head.version !== linesVersion) throw this.formatError(`"version": ${linesVersion}`, head.version);
+    this.info = parseRunInfo(head.info);
     for (const [lane, { name }] of this.info.lanes.entries()) this.lanes.set(name, lane);
     if (head.texts === undefined) return;
-    if (!Array.isArray(head.texts)) throw this.wrong('a list "texts"', head.texts);
+    if (!Array.isArray(head.texts)) throw this.formatError('a list "texts"', head.texts);
     for (const text of head.texts) this.trace.string(String(text));
   }
 
   private takeEvent(value: Readonly<Record<string, unknown>>): void {
     const { trace } = this;
     const kind = kindNumbers.get(value['kind']);
-    if (kind === undefined) throw this.wrong('"kind" to be one that this build knows', value['kind']);
+    if (kind === undefined) throw this.formatError('"kind" to be a known event kind', value['kind']);
     const lane = this.lanes.get(value['lane']) ?? value['lane'];
-    if (!isWhole(lane, 0, lanesMax)) throw this.wrong('"lane" to be one of the run info', value['lane']);
-    if (value['event'] !== trace.length) throw this.wrong(`"event": ${trace.length}`, value['event']);
+    if (!isWhole(lane, 0, lanesMax)) throw this.formatError('"lane" to be listed in the run info', value['lane']);
+    if (value['event'] !== trace.length) throw this.formatError(`"event": ${trace.length}`, value['event']);
     const timeNs = value['ns'];
     if (!isWhole(timeNs, trace.nowNs, Number.MAX_SAFE_INTEGER))
-      throw this.wrong(`"ns" to be a time not before ${trace.nowNs}`, timeNs);
+      throw this.formatError(`"ns" to be a time not before ${trace.nowNs}`, timeNs);
     const cause = value['cause'] ?? -1;
     if (!isWhole(cause, -1, trace.length - 1))
-      throw this.wrong('"cause" to be an event before or null', cause);
+      throw this.formatError('"cause" to be an earlier event or null', cause);
     trace.nowNs = timeNs;
     trace.begin(kind, lane, cause);
     for (const { name, read } of readers[kind] ?? []) {
       const number = read(value[name], trace);
-      if (number === undefined) throw this.wrong(`"${name}" of ${String(value['kind'])}`, value[name]);
+      if (number === undefined) throw this.formatError(`"${name}" of ${String(value['kind'])}`, value[name]);
       trace.argument(number);
     }
   }
 }
 
-/** Of a lane's number, which has 16 bits. */
+/** Lane numbers have 16 bits. */
 const lanesMax = 0xffff;
 
 function isWhole(value: unknown, low: number, high: number): value is number {
   return Number.isSafeInteger(value) && (value as number) >= low && (value as number) <= high;
 }
 
-/** One event in words: `12.345678 s n1 send to=2 type=MsgApp term=3 ...`. */
+/** Formats one event: `12.345678 s n1 send to=2 type=MsgApp term=3 ...`. */
 export function describeEvent({ info, trace }: RunFile, index: number): string {
   const schema = kindSchemas[trace.kinds[index] as number];
   if (schema === undefined) return `event ${index} of an unknown kind`;
@@ -234,11 +238,11 @@ export function describeEvent({ info, trace }: RunFile, index: number): string {
     if (textArguments.has(name)) return `${name}=${printable(trace.text(index, position))}`;
     return `${name}=${namedArguments[name]?.[value] ?? value}`;
   });
-  return [`${timeText(trace.timesNs[index] as number)} ${lane} ${schema.name}`, ...args].join(' ');
+  return [`${formatTime(trace.timesNs[index] as number)} ${lane} ${schema.name}`, ...args].join(' ');
 }
 
 /** Nanoseconds as seconds with six decimals, by integer arithmetic. */
-function timeText(ns: number): string {
+function formatTime(ns: number): string {
   const micros = Math.floor(ns / 1000);
   return `${Math.floor(micros / 1_000_000)}.${String(micros % 1_000_000).padStart(6, '0')} s`;
 }

@@ -1,15 +1,18 @@
 /**
- * The vocabulary of a trace. A kind's number and its argument names are part of the file format: append new kinds and new arguments at the end,
- * never reorder; a change of meaning raises `traceVersion`.
+ * The event kinds of a trace. A kind's number and its argument names are part of the file format. Append new
+ * kinds and arguments at the end, and never reorder them. Increase `traceVersion` when a meaning changes.
  */
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { DropReason } from '../world/network.ts';
 
-export const traceVersion = 2;
+export const traceVersion = 3;
 
 interface KindSchema {
   readonly name: string;
-  /** Names of the integer arguments, in file order. `text` is an index into the trace's string table, -1 for none. */
+  /**
+   * Names of the integer arguments, in file order. `text` is an index into the trace's string table, -1 for
+   * none.
+   */
   readonly args: readonly string[];
   /** What the event's `cause` points at. */
   readonly cause: 'none' | 'input' | 'send' | 'start' | 'invoke';
@@ -22,7 +25,7 @@ const schema = <const Name extends string, const Args extends readonly string[]>
 ) => ({ name, cause, args });
 
 export const kindSchemas = [
-  // Life of a member process. `incarnation` counts its starts. A crash's `text` tells the sectors of each file that were not synced.
+  // Process lifecycle. `incarnation` counts starts. A crash's `text` describes each file's unsynced sectors.
   schema('boot', 'none', ['incarnation']),
   schema('recovered', 'input', ['entries', 'commit', 'cutBytes', 'snapshot']),
   schema('crash', 'input', ['keptSectors', 'droppedSectors', 'tornFiles', 'mode', 'text']),
@@ -35,7 +38,8 @@ export const kindSchemas = [
   schema('append', 'input', ['firstIndex', 'count', 'term', 'bytes']),
   schema('commit', 'input', ['index', 'term']),
   schema('apply', 'input', ['index', 'revision']),
-  // Raft messages. `type` is etcd's raftpb number; `send` is on the sender's lane, the others on the receiver's.
+  // Raft messages. `type` is etcd's raftpb number; `send` is on the sender's lane, the others on the
+  // receiver's.
   schema('send', 'input', [
     'to',
     'type',
@@ -68,22 +72,24 @@ export const kindSchemas = [
   // Client operations on the client's lane. `status` is an index into `statusNames`; `text` is JSON.
   schema('invoke', 'none', ['operation', 'process', 'operationKind', 'text']),
   schema('return', 'invoke', ['operation', 'status', 'revision', 'text']),
-  // The world's lane: interventions (JSON), goals reached, violations (JSON), notes of the scenario.
+  // The world's lane: faults (JSON), goals reached, violations (the property id) and the scenario's
+  // annotations.
   schema('fault', 'none', ['text']),
   schema('sometimes', 'none', ['text']),
   schema('violation', 'input', ['text']),
   schema('note', 'none', ['text']),
-  // A line of a member's log (text), level is an index into `logLevelNames`.
+  // A log line. `level` is an index into `logLevelNames`.
   schema('log', 'input', ['level', 'text']),
-  // Snapshots of the lane's member: its own is durable; one from the leader has replaced its state.
+  // The member's own snapshot has become durable, or a snapshot from the leader has replaced its state.
   schema('snapshotSaved', 'input', ['index', 'term']),
   schema('snapshotInstalled', 'input', ['index', 'term', 'revision']),
-  // What members ask each other beside raft, on the lane of who speaks; `text` says what.
-  schema('peerCall', 'input', ['to', 'text']),
-  schema('peerAnswer', 'input', ['to', 'text']),
-  // What a client's watch heard, on the client's lane: `revision` of the header, `count` of the events; `text` is JSON.
+  // Peer RPCs other than raft messages, on the sender's lane. `text` describes the call.
+  schema('peerRequest', 'input', ['to', 'text']),
+  schema('peerResponse', 'input', ['to', 'text']),
+  // What a watch received, on the client's lane: the header's `revision`, the event `count`, and JSON in
+  // `text`.
   schema('watched', 'none', ['watch', 'revision', 'count', 'text']),
-  // The process has ended as it was asked to (SIGTERM), with everything on its disk.
+  // The process exited cleanly, for example after SIGTERM. No disk writes were lost.
   schema('stopped', 'input', []),
 ] as const;
 
@@ -96,7 +102,9 @@ export const Kind = Object.freeze(
 
 export const arityOfKind = Uint8Array.from(kindSchemas, (kind) => kind.args.length);
 
-/** Position of a named argument, for readers: `argument('send', 'term')`. */
+/**
+ * Returns the position of a named argument: `argument('send', 'term')`. Throws RangeError if there is none.
+ */
 export function argument(kind: KindName, name: string): number {
   const found = kindSchemas.find((candidate) => candidate.name === kind);
   const position = (found?.args as readonly string[] | undefined)?.indexOf(name) ?? -1;
@@ -123,15 +131,15 @@ export const operationKindNames = ['put', 'get', 'delete', 'compareAndSwap', 'ot
 
 export const crashModeNames = ['keep', 'drop', 'tear', 'random'] as const satisfies readonly CrashMode[];
 
-/** How a sync ended. */
+/** The result of a sync. */
 export const diskErrorNames = ['none', 'EIO', 'ENOSPC', 'ENOENT', 'EROFS'] as const;
 
 export const logLevelNames = ['debug', 'info', 'warning', 'error'] as const;
 
-/** Arguments that are numbers of texts in the trace's table. */
+/** Arguments that are indexes into the trace's string table. */
 export const textArguments: ReadonlySet<string> = new Set(['text', 'file', 'toFile']);
 
-/** Arguments whose numbers stand for names. (`type` is one of raft's messages: core/raft/message_names.ts.) */
+/** Enum arguments, with the name of each value. The names of `type` are in core/raft/message_names.ts. */
 export const argumentNames: Readonly<Record<string, readonly string[]>> = {
   role: roleNames,
   reason: dropReasons,
@@ -142,5 +150,5 @@ export const argumentNames: Readonly<Record<string, readonly string[]>> = {
   error: diskErrorNames,
 };
 
-/** Numbers of message types that a system of one's own gives names to. */
-export const ownMessageTypes = { first: 64, count: 128 } as const;
+/** The range of message type numbers that services and programs can name themselves. */
+export const customMessageTypes = { first: 64, count: 128 } as const;

@@ -1,6 +1,8 @@
 /**
- * What a run is a function of, and what came out: the head of every trace file, plain JSON (`RunInfo`). Whoever reads one from a file gets it
- * from `checkedInfo`: a run is started from its sizes, and memory taken for them.
+ * The header of every trace file: the inputs that determine a run, and its results. It is plain JSON.
+ *
+ * Validate a header from a file with `parseRunInfo`, because a replay allocates memory according to its
+ * sizes.
  */
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
@@ -11,26 +13,31 @@ import type { Lane } from '../base/lane.ts';
 export interface RunInfo {
   readonly build: string;
   readonly scenario: string;
-  /** The scenario's one-sentence story. */
-  readonly sentence: string;
+  /** The scenario's one-sentence description. */
+  readonly description: string;
   readonly seed: string;
   readonly options: RunOptions;
-  /** Every fault of the run, in order. Replaying applies this list instead of asking the scenario again. */
+  /** Every fault of the run, in order. A replay applies this schedule instead of running the nemesis. */
   readonly faultSchedule: readonly ScheduledFault[];
-  /** Describes services' own faults for readers without their definitions. A key is the JSON of one, without `atNs`. */
+  /**
+   * Descriptions of service-specific faults, for tools that lack their definitions. Each key is a fault's
+   * JSON without `atNs`.
+   */
   readonly faultDescriptions?: Readonly<Record<string, string>>;
   readonly lanes: readonly Lane[];
   readonly verdict: Verdict;
   readonly summary: RunSummary;
-  /** Goals the scenario says it must reach, and whether this run did. */
+  /** The scenario's coverage goals, and whether this run reached each. */
   readonly sometimes: readonly { readonly goal: string; readonly reached: boolean }[];
-  /** Per key, the order of the client operations that explains every answer; empty where none exists. */
+  /** For each key, a linearization of its client operations. Empty if none exists. */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
-  /** Names of messages that are no raft's, by their numbers from `ownMessageTypes.first` on. Absent: there are none. */
+  /**
+   * The names of non-raft message types, numbered from `customMessageTypes.first`. Absent if there are none.
+   */
   readonly messageTypes?: readonly string[];
   /** The ids of client operations that `ClientLoad` does not count, such as lease renewals and sign-ins. */
   readonly unscriptedOperations?: readonly number[];
-  /** Digest over all events and texts, 16 hex digits. */
+  /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
 }
 
@@ -38,56 +45,57 @@ export interface RunOptions {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
-  /** Machines that can join; absent if there are none. */
+  /** The number of spare machines that can join the cluster. Absent if there are none. */
   readonly spares?: number;
-  /** What is left of the clients' load; absent if every client does all that its script asks for. */
+  /** The operations that a shrunk run keeps. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
-  /** Absent: none is turned. */
+  /** Absent if all knobs have their default values. */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
-  /** What the first members started on, if they did not start as new: a replay needs the same directories. */
+  /** The imported data directories that the first members started on. A replay needs the same directories. */
   readonly imported?: readonly ImportedRecord[];
-  /** The file that the scenario is in, if it is none of the catalogue: a replay needs the same file. */
+  /** The scenario's file, unless the scenario is built in. A replay needs the same file. */
   readonly source?: ScenarioSource;
 }
 
-/** Bounds that are not the standard ones, by the names that a system gives them (sim/services/etcd/knobs.ts). */
+/** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/knobs.ts. */
 export type Knobs = Readonly<Record<string, number>>;
 
-/** What is left of one client's load. A client that is not named does everything. */
+/** The operations of one client that a shrunk run keeps. A client without an entry runs its whole script. */
 export interface ClientLoad {
-  /** From 1. */
+  /** The client's number, starting at 1. */
   readonly client: number;
-  /** Ascending and apart. Empty: the client does nothing at all. */
+  /** Disjoint ranges in ascending order. If empty, the client does nothing. */
   readonly operations: readonly KeptOperations[];
 }
 
 /**
- * Operations that a client's script does, by their numbers from 1, both ends included. Those before are refused without being sent, and
- * its sleeps until then are none; the script ends when it asks for one after the last range.
+ * An inclusive range of a client script's operations, numbered from 1. Operations outside all ranges fail
+ * without being sent, and the sleeps between them are skipped. The script ends when it attempts an operation
+ * after the last range.
  */
 export interface KeptOperations {
   readonly first: number;
   readonly last: number;
-  /** The first begins at this virtual time, or when the script comes to it, if that is later. */
+  /** The earliest virtual time at which the range's first operation starts. */
   readonly atNs: number;
 }
 
-/** A scenario's file as it was. */
+/** Identifies the version of a scenario file that a run used. */
 export interface ScenarioSource {
-  /** Without its folder. */
+  /** The file name, without its directory. */
   readonly file: string;
-  /** Of its bytes, 8 hex digits. What it imports is not covered. */
+  /** The file's checksum, as 8 hex digits. It does not cover imported files. */
   readonly crc32c: string;
 }
 
-/** A directory that came from outside. Ids as etcd prints them, in hexadecimal. */
+/** An imported data directory. Ids are hexadecimal, as etcd prints them. */
 export interface ImportedRecord {
   readonly member: string;
   readonly cluster: string;
   readonly files: number;
   readonly bytes: number;
-  /** Over all paths, sizes and bytes, 8 hex digits. */
+  /** The checksum of all paths, sizes and contents, as 8 hex digits. */
   readonly crc32c: string;
 }
 
@@ -95,31 +103,37 @@ export interface Verdict {
   readonly passed: boolean;
   readonly checks: readonly CheckResult[];
   readonly violations: readonly Violation[];
-  /** What disk faults did to the members' copies; absent if every copy stayed whole. */
+  /** The damage that disk faults did to the members' data. Absent if there was none. */
   readonly damage?: DiskDamage;
 }
 
 export interface DiskDamage {
-  /** `unrestricted` if the run ever was. */
+  /** `unrestricted` if the fault atlas was ever in that mode during the run. */
   readonly mode: AtlasMode;
   readonly members: readonly DamagedMember[];
-  /** From when on so many members could have forgotten what they acknowledged that Raft promises nothing; -1 if never. */
+  /**
+   * The time from which so many members may have lost acknowledged data that Raft's safety is not guaranteed.
+   * -1 if that never happened.
+   */
   readonly safetyLostNs: number;
-  /** At some time too many members were stopped by their disks to make a quorum. */
+  /** Whether disk faults ever stopped so many members that no quorum remained. */
   readonly availabilityLost: boolean;
-  /** What broke and was not promised on such disks. */
+  /** Violations of properties that are not guaranteed under this damage. */
   readonly expected: readonly Violation[];
 }
 
 export interface DamagedMember {
   readonly member: number;
-  /** Every kind of fault it had, in the order of their first time. */
+  /** The kinds of disk fault that the member had, in order of first occurrence. */
   readonly faults: readonly string[];
-  /** At the end: whole again; damaged so that the member notices; it may lack what was acknowledged, or be wrong. */
+  /**
+   * The final state of the member's data: repaired, detectably damaged, or possibly missing or misreporting
+   * acknowledged writes (`forgetful`).
+   */
   readonly copy: 'repaired' | 'damaged' | 'forgetful';
 }
 
-export interface RunSummary {
+/** Totals of a run: virtual time in nanoseconds, and counts of events, operations, messages and faults. */ export interface RunSummary {
   readonly virtualNs: number;
   readonly schedulerEvents: number;
   readonly traceEvents: number;
@@ -132,7 +146,7 @@ export interface RunSummary {
   readonly firedFailpoints?: readonly string[];
 }
 
-/** A run as its encoders need it: the simulator's file, or the arrays that the page keeps. */
+/** The input of the trace encoders. Both a `RunFile` and the viewer's typed arrays satisfy it. */
 export interface RecordedRun {
   readonly info: RunInfo;
   readonly trace: RecordedEvents;
@@ -146,14 +160,13 @@ export interface RecordedEvents {
   readonly causes: Int32Array;
   arg(index: number, position: number): number;
   text(index: number, position: number): string;
-  /** Text `id` of the table of texts, '' for none; and how many there are. */
+  /** Returns entry `id` of the string table, or '' if there is none. */
   textOf(id: number): string;
   readonly textCount: number;
 }
 
-// --- read from a file
 
-/** A trace file that can't be read: says what was expected and what was found. Callers add the file's name. */
+/** An invalid trace file. The message states what was expected and found. Callers add the file name. */
 export class TraceFormatError extends MessageError {
   override readonly name = 'TraceFormatError';
 }

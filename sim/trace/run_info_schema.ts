@@ -37,7 +37,7 @@ export const loadSchema = arrayOf(
 const runInfo = z.object({
   build: name,
   scenario: name,
-  sentence: text,
+  description: text,
   seed: name,
   options: z.object({
     members: wholeNumber(0, machinesMax),
@@ -90,10 +90,12 @@ const runInfo = z.object({
 });
 
 /**
- * A run info out of a file, if it is one. Throws TraceFormatError. Its interventions have a time and a kind; whoever shows them lets
- * `checkRecorded` look at the rest, for which the page's workers, which read files, would have to load the records of all faults.
+ * Validates a run info that was read from a file. Throws TraceFormatError.
+ *
+ * Only the time and kind of each fault are validated here, so that the viewer's file-reading workers need not
+ * load all fault definitions. Call `checkRecorded` to validate the rest before displaying faults.
  */
-export function checkedInfo(value: unknown): RunInfo {
+export function parseRunInfo(value: unknown): RunInfo {
   const problem = findProblem(runInfo, value);
   if (problem === null) return value as RunInfo;
   const { field: place, expected, found } = problem;

@@ -1,13 +1,16 @@
 /**
- * The record of a run, and its digest. One row per event in typed columns, arguments in one flat column (as many per event as its kind
- * declares), texts in a table. Rows are only ever appended, and each is folded into the digest as it comes.
+ * The in-memory trace of a run, and its digest. Each event is a row in typed columns. Arguments share one
+ * flat column, and strings are interned in a table. The trace is append-only, and each row is folded into the
+ * digest when it is added.
  */
 import { assert } from '../../core/base/assert.ts';
 import { arityOfKind, Kind } from './kinds.ts';
 
 const initialEvents = 4096;
 const initialArguments = 16384;
-/** Every so many events the digest's state is kept, so that the digest at any event costs at most this many folds. */
+/**
+ * The digest's state is saved at this interval of events, which bounds the cost of computing a prefix digest.
+ */
 export const digestStride = 1024;
 
 type Columns = Float64Array | Uint8Array | Uint16Array | Int32Array | Uint32Array;
@@ -43,7 +46,7 @@ export class Trace {
     return index;
   }
 
-  /** Starts an event whose arguments follow by exactly as many calls of `argument` as its kind declares. */
+  /** Starts an event. The caller must then call `argument` exactly once for each argument of its kind. */
   begin(kind: number, lane: number, cause: number): number {
     const index = this.length;
     if (index === this.kinds.length) this.growEvents();
@@ -67,7 +70,7 @@ export class Trace {
     this.rows.foldInteger(value);
   }
 
-  /** Id of a text in the string table; equal texts share one. */
+  /** Interns a string and returns its id in the string table. */
   string(text: string): number {
     const known = this.stringIds.get(text);
     if (known !== undefined) return known;
@@ -83,7 +86,7 @@ export class Trace {
     return this.argumentsFlat[(this.argumentStarts[index] as number) + position] as number;
   }
 
-  /** Text `id` of the table of texts, '' for none. */
+  /** Returns entry `id` of the string table, or '' if there is none. */
   textOf(id: number): string {
     return this.strings[id] ?? '';
   }
@@ -92,17 +95,17 @@ export class Trace {
     return this.strings.length;
   }
 
-  /** The text an argument refers to, '' for none. */
+  /** Returns the string that an argument refers to, or '' if there is none. */
   text(index: number, position: number): string {
     return this.strings[this.arg(index, position)] ?? '';
   }
 
-  /** Digest over all events and texts so far, 16 hex digits. */
+  /** The digest of all events and strings so far, as 16 hex digits. */
   get digestText(): string {
     return digestOfParts(this.rows, this.texts);
   }
 
-  /** Digest over the rows before `length` (texts count by their ids), for comparing two traces by binary search. */
+  /** The digest of the first `length` rows. It covers string ids, but not the strings themselves. */
   digestBefore(length: number): string {
     if (length === this.length) return this.rows.text;
     const rows = new Digest();
@@ -114,17 +117,18 @@ export class Trace {
   }
 
   /**
-   * Writes its rows where another trace has its own. Only for a trace of the same run, whose rows are the same as far as it goes: then one
-   * copy serves all worlds of a timeline, wherever they stand.
+   * Shares `other`'s columns instead of keeping a copy, which saves memory for a timeline's keyframes.
+   * `other` must be a trace of the same run that is at least as long, so that this trace only rewrites
+   * identical rows.
    */
-  writeInto(other: Trace): void {
-    assert(other.length >= this.length && other.kinds.length > 0, 'a trace to write into is further on');
-    assert(other.digestBefore(this.length) === this.digestBefore(this.length), 'both begin alike');
+  shareColumns(other: Trace): void {
+    assert(other.length >= this.length && other.kinds.length > 0, 'the shared trace must be at least as long as this one');
+    assert(other.digestBefore(this.length) === this.digestBefore(this.length), 'the shared trace must have the same prefix');
     this.takeColumns(other, (column) => column);
   }
 
-  /** From now on it has its rows to itself again: they may differ from those of the others. */
-  writeAlone(): void {
+  /** Copies the shared columns, so that this trace can diverge from the others. */
+  unshareColumns(): void {
     this.takeColumns(this, (column) => column.slice() as typeof column);
   }
 
@@ -164,7 +168,7 @@ function grown<Column extends { set(from: Column): void }>(from: Column, into: C
   return into;
 }
 
-/** For readers that walk one kind: the indexes of its events, ascending. */
+/** Returns the indexes of all events of one kind, in ascending order. */
 export function eventsOfKind(trace: Trace, kind: keyof typeof Kind): number[] {
   const found: number[] = [];
   const wanted = Kind[kind];
@@ -173,8 +177,8 @@ export function eventsOfKind(trace: Trace, kind: keyof typeof Kind): number[] {
 }
 
 /**
- * The rolling digest: 64 bits in two 32-bit lanes, folded event by event with Murmur3's mixing steps. Not cryptographic; it
- * tells two runs apart, and its prefix property lets two traces be compared by binary search.
+ * A rolling 64-bit digest: two 32-bit halves, updated with Murmur3's mixing steps. It is not cryptographic.
+ * It distinguishes runs, and prefix digests let a binary search find where two traces diverge.
  */
 export class Digest {
   private a = 0x9747b28c | 0;
@@ -185,7 +189,7 @@ export class Digest {
     this.b = nextB(this.b, word);
   }
 
-  /** Folds an integer within 2^53 either way. */
+  /** Folds any safe integer, positive or negative. */
   foldInteger(value: number): void {
     this.fold(value | 0);
     if (value > 0x7fffffff || value < -0x80000000) this.fold(Math.floor(value / 0x100000000) | 0);
@@ -224,7 +228,7 @@ export class Digest {
   }
 }
 
-/** The digest of a trace, of that over its rows and that over its texts. */
+/** Combines the digest of a trace's rows with the digest of its strings. */
 export function digestOfParts(rows: Digest, texts: Digest): string {
   const whole = new Digest();
   for (const part of [rows, texts]) {
@@ -251,14 +255,14 @@ function finalMix(word: number): number {
   return value ^ (value >>> 16);
 }
 
-/** 8 digits. */
+/** Formats a 32-bit value as 8 hex digits. */
 export function hex32(value: number): string {
   return value.toString(16).padStart(8, '0');
 }
 
 /**
- * Index of the first event in which two traces differ, found by binary search over their prefix digests; the shorter one's
- * length if it is a prefix of the other.
+ * Index of the first event in which two traces differ, found by binary search over their prefix digests; the
+ * shorter one's length if it is a prefix of the other.
  */
 export function firstDifference(a: Trace, b: Trace): number {
   let same = 0;

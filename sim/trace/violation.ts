@@ -1,7 +1,9 @@
-/** Properties and their violations. Grouping, shrinking, the fleet, the viewer and tests all go by these ids. */
+/**
+ * Properties and their violations. Grouping, shrinking, the fleet, the viewer and tests all go by these ids.
+ */
 import type { StructuredMessage } from '../base/message.ts';
 
-/** Something that must hold in a run. */
+/** A condition that must hold in a run. */
 export interface Property {
   /** A stable id, such as `raft/election-safety`. */
   readonly id: string;
@@ -25,7 +27,7 @@ export interface Violation extends StructuredMessage {
   /** Virtual time. */
   readonly atNs: number;
   readonly location?: SourceLocation;
-  /** The explanation, one line each. */
+  /** The explanation, one message per line. */
   readonly details: readonly StructuredMessage[];
   /** Ids of the client operations involved. The first is the one that cannot be explained. */
   readonly operations: readonly number[];
@@ -38,8 +40,11 @@ export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 
 
 /** The outcome of checking one property. */
 export interface CheckResult extends Property {
-  /** `not guaranteed`: it does not hold, but the system does not guarantee it under these faults. */
-  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed';
+  /**
+   * `not guaranteed` means that the property does not hold, but the system does not guarantee it under these
+   * faults.
+   */
+  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised';
   /** How much was checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }
@@ -64,7 +69,8 @@ export function createViolation(
 
 /**
  * Two violations with the same key are treated as the same bug: the same property, and the same source line
- * and caller or, without one, the same kind of message. Field values never count, because they differ from seed to seed.
+ * and caller or, without one, the same kind of message. Field values never count, because they differ from
+ * seed to seed.
  */
 export function violationKey({
   id,

@@ -1,6 +1,7 @@
 /**
- * The fourth layer of determinism (after types, lint and tidy): while a run goes on, whatever would let the outside in throws.
- * A scenario from outside this repository is checked by nothing else.
+ * The run-time determinism guard: during a run, calls that would read real time or entropy, or use the event
+ * loop, throw. Types, lint and tidy catch such calls in this repository, but a user's scenario is checked
+ * only here.
  */
 type Holder = Record<string, unknown>;
 
@@ -21,7 +22,7 @@ const forbidden: Functions = [
   ['crypto', 'getRandomValues'],
 ];
 
-/** What reached for entropy, real time or the event loop during a run. */
+/** Thrown when code uses entropy, real time or the event loop during a run. */
 export class DeterminismError extends Error {
   override readonly name = 'DeterminismError';
 }
@@ -32,7 +33,7 @@ function holderOf(name: string): Holder {
     : ((globalThis as unknown as Holder)[name] as Holder);
 }
 
-/** Runs `work` with the forbidden functions replaced by ones that throw, and puts them back whatever happens. */
+/** Runs `work` with the forbidden functions replaced by ones that throw, and restores them afterwards. */
 export function deterministic<Result>(work: () => Result): Result {
   const replaced: (() => void)[] = [];
   for (const [holderName, name] of forbidden) {
@@ -45,7 +46,7 @@ export function deterministic<Result>(work: () => Result): Result {
         `${what} was called during a run: use the script's sleep and random, or the machine's after, nowMs, wallMs and random`,
       );
     };
-    // A date that is told its time asks no clock.
+    // `new Date(time)` does not read the clock, so it is allowed.
     const construct = (target: typeof original, args: unknown[]): object =>
       args.length === 0 ? refuse() : (Reflect.construct(target, args) as object);
     holder[name] = new Proxy(original, { apply: refuse, construct });

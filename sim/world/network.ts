@@ -1,24 +1,24 @@
 /**
- * The network: directed links between endpoints, each with its own random stream. What can happen to a message, in the order in which it is
- * decided:
+ * The network model: directed links between endpoints, each with its own random stream. A message passes
+ * these steps in order:
  *
- *     cut         the link drops it; one that is under way when the cut is made is dropped on arrival      until mended
- *     loss        a chance per message                                                                     of all links or one
- *     queue full  a narrow link has no room for it                                                         of one link
- *     hold        it waits on the link, with those before it                                               until mended or let through
- *     delay       a minimum, an exponential part, the time its bytes take, the end of a clog
- *     reorder     a chance per message; all others arrive in the order in which they were sent
- *     duplicate   a chance per message: a second copy comes later
- *     corrupt     a chance per message: one bit flips, which the receiver's machine notices
+ *     partition    the link drops it; a message already in flight is dropped on arrival
+ *     loss         dropped with some probability
+ *     queue full   dropped if a link with limited bandwidth has no room for it
+ *     hold         queued on the link until it is released
+ *     delay        a minimum, an exponential part, the transmission time and any clog
+ *     reorder      with some probability it may overtake others; all other messages stay in order
+ *     duplicate    with some probability a second copy arrives later
+ *     corrupt      with some probability one bit flips, which the receiving machine detects
  *
- * All of them may strike together, on any number of links: a network promises nothing, so no atlas forbids any (see disk/faults.ts).
- * Cuts and holds may be for some sorts of messages alone.
+ * Partitions and holds can be limited to some message types. Any combination of faults is allowed on any
+ * number of links: a network guarantees nothing, so it has no fault atlas (compare disk/faults.ts).
  */
 import { AssertionError } from '../../core/base/assert.ts';
 import { nsPerSecond } from '../../core/limits.ts';
 import type { RandomStream } from './random.ts';
 
-/** How links behave, for all of them at once. Chances are per message, in parts per 10,000. */
+/** The parameters that all links share. Probabilities are per message, in parts per 10,000. */
 export interface LinkParameters {
   readonly delayMinNs: number;
   /** Mean of the exponential part above the minimum. */
@@ -29,7 +29,7 @@ export interface LinkParameters {
   readonly reorderPer10k: number;
 }
 
-/** A local network: 0.2 ms and up, exponential tail; lossless until a scenario says otherwise. */
+/** A local network: a delay of at least 0.2 ms with an exponential tail, and no loss. */
 export const defaultLinks: LinkParameters = {
   delayMinNs: 200_000,
   delayMeanNs: 800_000,
@@ -38,49 +38,57 @@ export const defaultLinks: LinkParameters = {
   reorderPer10k: 500,
 };
 
-/** How many delivered messages of each type a link remembers, for them to come once more. */
+/** How many delivered messages of each type a link keeps, so that a fault can deliver them again. */
 export const rememberedMessages = 8;
 
-/** How one directed link differs from all others: what is left out is as everywhere. */
+/** The overrides of one directed link. Omitted parameters follow the shared `LinkParameters`. */
 export interface LinkSettings extends Partial<LinkParameters> {
-  /** Of messages: one bit flips on the way. */
+  /** The probability that one bit of a message flips in transit. */
   readonly corruptPer10k?: number;
-  /** Messages leave the sender one after the other at this speed. */
+  /** The link's bandwidth. Messages leave the sender one after another at this rate. */
   readonly bytesPerSecond?: number;
-  /** What would make the sender's queue longer than this is dropped; only with `bytesPerSecond`. */
+  /**
+   * A message that would make the send queue longer than this is dropped. Applies only with `bytesPerSecond`.
+   */
   readonly queueBytes?: number;
 }
 
-/** The sort of what travels: a raft message's type, or this for everything else (requests, answers, watch streams, peers' calls). */
+/**
+ * The traffic class of everything except raft messages: requests, responses, watch streams and peer calls. A
+ * raft message's class is its type.
+ */
 export const otherTraffic = 31;
 
-/** Sorts of traffic, a bit each. */
+/** A set of traffic classes, as a bit mask. */
 export type TrafficSet = number;
 
 export const allTraffic: TrafficSet = -1;
 
-function includesTraffic(set: TrafficSet, sort: number): boolean {
-  return ((set >>> sort) & 1) === 1;
+function includesTraffic(set: TrafficSet, trafficClass: number): boolean {
+  return ((set >>> trafficClass) & 1) === 1;
 }
 
 /** Why a message does not arrive. */
 export type DropReason =
   'loss' | 'partition' | 'targetDown' | 'queueFull' | 'corrupt' | 'restarted' | 'reset';
 
-/** What happens to one sent message. Times are absolute, -1 for none; `held` messages wait for the link to be mended. */
-interface Passage {
+/**
+ * The outcome of sending one message. Times are absolute, and -1 means never. A message with the fate `hold`
+ * waits until the link releases it.
+ */
+interface SendOutcome {
   fate: 'deliver' | 'drop' | 'hold';
   reason: DropReason;
   deliverNs: number;
   /** When a second copy arrives. */
   duplicateNs: number;
-  /** One of its bits flips on the way. */
+  /** Whether one of the message's bits flips in transit. */
   corrupt: boolean;
 }
 
 /**
- * The directed links between endpoints (members, then clients, numbered from 1). Decides fates and times; carrying the
- * messages is the scheduler's business. Each link draws from its own random stream.
+ * The directed links between endpoints (machines, then clients, numbered from 1). It decides whether and when
+ * a message arrives, and the caller schedules the delivery. Each link has its own random stream.
  */
 export class VirtualNetwork {
   private parameters: LinkParameters;
@@ -88,10 +96,10 @@ export class VirtualNetwork {
   private readonly endpoints: number;
   private readonly links: (Link | undefined)[] = [];
   private readonly names: (endpoint: number) => string;
-  /** Some link was narrow at some time; as long as none was, nobody has to look. */
-  private everNarrow = false;
-  // One passage object for all sends: the caller reads it at once.
-  private readonly passage: Passage = {
+  /** Whether any link has ever had a bandwidth limit. While false, senders can skip the lookup. */
+  private everBandwidthLimited = false;
+  // All sends reuse one result object to avoid allocation. The caller must read it at once.
+  private readonly passage: SendOutcome = {
     fate: 'deliver',
     reason: 'loss',
     deliverNs: 0,
@@ -111,7 +119,7 @@ export class VirtualNetwork {
     this.names = names;
   }
 
-  /** Of all links; those with settings of their own keep these. */
+  /** Sets the parameters of all links. Per-link overrides stay in effect. */
   setParameters(parameters: LinkParameters): void {
     const { delayMinNs, delayMeanNs, lossPer10k, duplicatePer10k, reorderPer10k } = parameters;
     this.parameters = { delayMinNs, delayMeanNs, lossPer10k, duplicatePer10k, reorderPer10k };
@@ -125,20 +133,20 @@ export class VirtualNetwork {
     return (Object.keys(own) as (keyof LinkParameters)[]).every((name) => own[name] === others[name]);
   }
 
-  /** Gives one direction settings of its own, in place of those it had; `{}`: none. */
+  /** Replaces the overrides of one directed link. `{}` removes them. */
   setLink(from: number, to: number, settings: LinkSettings): void {
     this.link(from, to).set(settings, this.parameters);
-    this.everNarrow ||= settings.bytesPerSecond !== undefined;
+    this.everBandwidthLimited ||= settings.bytesPerSecond !== undefined;
   }
 
-  /** Whether the link must be told how many bytes it is to carry. */
-  isNarrow(from: number, to: number): boolean {
-    if (!this.everNarrow) return false;
+  /** Whether the link has a bandwidth limit, so that `send` needs the message's size. */
+  isBandwidthLimited(from: number, to: number): boolean {
+    if (!this.everBandwidthLimited) return false;
     const { own } = this.link(from, to);
     return own !== null && own.bytesPerSecond !== Infinity;
   }
 
-  /** What is sent on this link arrives at `untilNs` at the earliest. */
+  /** Delays messages sent on this link until at least `untilNs`. */
   clog(from: number, to: number, untilNs: number): void {
     this.link(from, to).cloggedUntilNs = untilNs;
   }
@@ -156,10 +164,10 @@ export class VirtualNetwork {
   }
 
   /**
-   * Decides the fate of a message of this sort sent now; `bytes` counts only on a narrow link. The returned object is reused by the
-   * next call.
+   * Decides what happens to a message that is sent now. `bytes` matters only on a link with a bandwidth
+   * limit. The next call reuses the returned object.
    */
-  send(from: number, to: number, nowNs: number, sort = otherTraffic, bytes = 0): Passage {
+  send(from: number, to: number, nowNs: number, trafficClass = otherTraffic, bytes = 0): SendOutcome {
     const link = this.link(from, to);
     const { passage } = this;
     const parameters = link.own === null ? this.parameters : link.own.parameters;
@@ -167,7 +175,7 @@ export class VirtualNetwork {
     passage.duplicateNs = -1;
     passage.corrupt = false;
     passage.fate = 'drop';
-    if (includesTraffic(link.cutTraffic, sort)) {
+    if (includesTraffic(link.partitionedTraffic, trafficClass)) {
       passage.reason = 'partition';
       return passage;
     }
@@ -180,7 +188,7 @@ export class VirtualNetwork {
       passage.reason = 'queueFull';
       return passage;
     }
-    passage.fate = includesTraffic(link.heldTraffic, sort) ? 'hold' : 'deliver';
+    passage.fate = includesTraffic(link.heldTraffic, trafficClass) ? 'hold' : 'deliver';
     passage.deliverNs = link.arrivalNs(leavesNs, parameters);
     if (link.random.chance(parameters.duplicatePer10k, 10_000)) {
       passage.duplicateNs = passage.deliverNs + 1 + link.random.exponential(parameters.delayMeanNs);
@@ -189,42 +197,42 @@ export class VirtualNetwork {
     return passage;
   }
 
-  /** Which of so many bits of a message flips that this link corrupts. */
+  /** Picks which of a corrupted message's `bits` bits flips. */
   corruptBit(from: number, to: number, bits: number): number {
     return this.link(from, to).corruptBit(bits);
   }
 
-  /** Whether something in flight may arrive now: a cut made after the send still stops it. */
-  isOpen(from: number, to: number, sort = otherTraffic): boolean {
-    return !includesTraffic(this.link(from, to).cutTraffic, sort);
+  /** Whether a message in flight may arrive now. A partition that began after the send still drops it. */
+  isOpen(from: number, to: number, trafficClass = otherTraffic): boolean {
+    return !includesTraffic(this.link(from, to).partitionedTraffic, trafficClass);
   }
 
-  hold(from: number, to: number, message: HeldMessage, sort = otherTraffic): void {
-    this.link(from, to).hold(sort, message);
+  hold(from: number, to: number, message: HeldMessage, trafficClass = otherTraffic): void {
+    this.link(from, to).hold(trafficClass, message);
   }
 
-  cut(from: number, to: number, traffic: TrafficSet = allTraffic): void {
-    this.link(from, to).cutTraffic |= traffic;
+  partition(from: number, to: number, traffic: TrafficSet = allTraffic): void {
+    this.link(from, to).partitionedTraffic |= traffic;
   }
 
   startHolding(from: number, to: number, traffic: TrafficSet = allTraffic): void {
     this.link(from, to).heldTraffic |= traffic;
   }
 
-  /** Takes held messages out in the order in which they were sent; the link goes on holding. */
-  takeHeld(from: number, to: number, choice: HeldChoice): HeldMessage[] {
+  /** Removes and returns held messages in send order. The link keeps holding new ones. */
+  takeHeld(from: number, to: number, choice: HeldFilter): HeldMessage[] {
     return this.link(from, to).takeHeld(choice);
   }
 
-  /** Removes cut and hold. Returns what was held, in the order it was sent. */
-  mend(from: number, to: number): HeldMessage[] {
+  /** Ends the link's partition and hold. Returns the held messages in send order. */
+  heal(from: number, to: number): HeldMessage[] {
     const link = this.link(from, to);
-    link.cutTraffic = 0;
+    link.partitionedTraffic = 0;
     link.heldTraffic = 0;
     return link.takeHeld({ traffic: allTraffic, first: Infinity });
   }
 
-  /** Links that are cut or hold messages now, as [from, to], ascending. */
+  /** Returns the links that are partitioned or holding messages, as sorted [from, to] pairs. */
   disturbed(): [number, number][] {
     return this.linksThat((link) => link.disturbed);
   }
@@ -255,26 +263,26 @@ export class VirtualNetwork {
 
 /** A message that a link holds back. */
 export interface HeldMessage {
-  /** Sends it on, as if it were sent now. */
+  /** Sends the message as if it were sent now. */
   release(): void;
   lose(): void;
 }
 
-/** Something that was sent and waits for its link. */
-interface Held {
-  readonly sort: number;
+/** An entry in a link's queue of held messages. */
+interface HeldEntry {
+  readonly trafficClass: number;
   readonly message: HeldMessage;
 }
 
-/** What of the held messages is meant. */
-interface HeldChoice {
+/** Selects some of a link's held messages. */
+interface HeldFilter {
   readonly traffic: TrafficSet;
-  /** The first so many of them, in the order in which they were sent. */
+  /** The maximum number of messages, oldest first. */
   readonly first: number;
 }
 
-/** What a link does beside what every link does. */
-interface Own {
+/** A link's overrides, and the effective parameters that result from them. */
+interface LinkOverrides {
   readonly settings: LinkSettings;
   readonly parameters: LinkParameters;
   readonly corruptPer10k: number;
@@ -285,23 +293,23 @@ interface Own {
 /** One direction between two endpoints. */
 class Link {
   readonly random: RandomStream;
-  cutTraffic: TrafficSet = 0;
+  partitionedTraffic: TrafficSet = 0;
   heldTraffic: TrafficSet = 0;
   /** Nothing arrives before this time. */
   cloggedUntilNs = 0;
-  own: Own | null = null;
+  own: LinkOverrides | null = null;
   private lastDeliverNs = 0;
-  /** When the last byte of what was sent so far has left the sender, on a link with a bandwidth. */
+  /** On a link with a bandwidth limit: when the last queued byte will have left the sender. */
   private sentUntilNs = 0;
   private corruption: RandomStream | null = null;
-  private held: Held[] = [];
+  private held: HeldEntry[] = [];
 
   constructor(random: RandomStream) {
     this.random = random;
   }
 
   get disturbed(): boolean {
-    return this.cutTraffic !== 0 || this.heldTraffic !== 0;
+    return this.partitionedTraffic !== 0 || this.heldTraffic !== 0;
   }
 
   set(settings: LinkSettings, usual: LinkParameters): void {
@@ -316,15 +324,15 @@ class Link {
   }
 
   /**
-   * When so many bytes, handed over now, have left the sender: behind all that was handed over before. -1: the queue has no room for
-   * them.
+   * Queues `bytes` for transmission. Returns when they will have left the sender, or -1 if the queue has no
+   * room.
    */
   transmit(nowNs: number, bytes: number): number {
     if (this.own === null || this.own.bytesPerSecond === Infinity) return nowNs;
     const { bytesPerSecond, queueBytes } = this.own;
     const waitNs = Math.max(0, this.sentUntilNs - nowNs);
     const queued = Math.floor((waitNs * bytesPerSecond) / nsPerSecond);
-    // A message that is larger than the whole queue passes when nothing waits.
+    // A message larger than the whole queue is accepted if the queue is empty.
     if (queued > 0 && queued + bytes > queueBytes) return -1;
     this.sentUntilNs = nowNs + waitNs + Math.ceil((bytes * nsPerSecond) / bytesPerSecond);
     return this.sentUntilNs;
@@ -339,29 +347,29 @@ class Link {
     return arrival;
   }
 
-  /** Draws whether a bit of a message flips; from a stream of its own, so that delays stay what they are. */
+  /** Draws whether a message is corrupted. A separate random stream keeps the delays unchanged. */
   corrupts(): boolean {
     if (this.own === null || this.own.corruptPer10k === 0) return false;
     this.corruption ??= this.random.fork('corrupt');
     return this.corruption.chance(this.own.corruptPer10k, 10_000);
   }
 
-  /** Which bit of a corrupted message flips. */
+  /** Picks which bit of a corrupted message flips. */
   corruptBit(bits: number): number {
     this.corruption ??= this.random.fork('corrupt');
     return this.corruption.below(bits);
   }
 
-  hold(sort: number, message: HeldMessage): void {
-    this.held.push({ sort, message });
+  hold(trafficClass: number, message: HeldMessage): void {
+    this.held.push({ trafficClass, message });
   }
 
-  /** Takes held messages out, in the order in which they were sent. */
-  takeHeld({ traffic, first }: HeldChoice): HeldMessage[] {
+  /** Removes and returns held messages in send order. */
+  takeHeld({ traffic, first }: HeldFilter): HeldMessage[] {
     const taken: HeldMessage[] = [];
-    const left: Held[] = [];
+    const left: HeldEntry[] = [];
     for (const each of this.held) {
-      if (taken.length < first && includesTraffic(traffic, each.sort)) taken.push(each.message);
+      if (taken.length < first && includesTraffic(traffic, each.trafficClass)) taken.push(each.message);
       else left.push(each);
     }
     this.held = left;

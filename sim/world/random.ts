@@ -1,6 +1,7 @@
 /**
- * Randomness: one stream of integers per purpose. A fork by label derives the child from the seed's text, not from the parent's position, so
- * that drawing more or less in one place (one fault removed) never shifts another stream.
+ * Seeded randomness, with one stream of integers per purpose. `fork` derives a child stream from the seed and
+ * a label, not from the parent's position. So drawing more or fewer numbers from one stream, as when a fault
+ * is removed, never changes another stream.
  */
 import tychei from 'seedrandom/lib/tychei.js';
 import { assert, AssertionError } from '../../core/base/assert.ts';
@@ -8,7 +9,10 @@ import type { Random } from '../../core/ports.ts';
 
 const twoTo32 = 0x100000000;
 
-/** Generator: Tyche-i of the package seedrandom; only its 32-bit integers are used, never its floats. */
+/**
+ * A stream of random integers from seedrandom's Tyche-i generator. Only its 32-bit integers are used, never
+ * its floats.
+ */
 export class RandomStream implements Random {
   readonly path: string;
   private readonly generator: ReturnType<typeof tychei>;
@@ -18,18 +22,24 @@ export class RandomStream implements Random {
     this.generator = tychei(path, { state: true });
   }
 
-  /** The stream of `label` below this one: always the same, however much was drawn from this one. */
+  /**
+   * Returns the child stream named `label`. The result does not depend on how much was drawn from this
+   * stream.
+   */
   fork(label: string): RandomStream {
     return new RandomStream(`${this.path}/${label}`);
   }
 
-  /** Uniform in [0, bound), bound from 1 to 2^32. Rejects the uneven rest, so there is no bias. */
+  /**
+   * Returns a uniform integer in [0, bound), for a bound from 1 to 2^32. Rejection sampling avoids modulo
+   * bias.
+   */
   below(bound: number): number {
     if (!(bound >= 1 && bound <= twoTo32) || !Number.isInteger(bound))
       throw new AssertionError(`random bound ${bound} is not from 1 to 2^32`);
     for (;;) {
       const word = this.generator.int32() >>> 0;
-      // Not by `%`, which is a call into the engine for numbers of this size.
+      // Avoid `%`, which is a slow runtime call in V8 for numbers of this size.
       const start = Math.floor(word / bound) * bound;
       if (start + bound <= twoTo32) return (word - start) >>> 0;
     }
@@ -40,7 +50,7 @@ export class RandomStream implements Random {
     return low + this.below(high - low + 1);
   }
 
-  /** True in `numerator` of `denominator` cases. A chance of 0 draws nothing, so an absent fault costs nothing. */
+  /** Returns true with probability `numerator / denominator`. A probability of 0 consumes no randomness. */
   chance(numerator: number, denominator: number): boolean {
     return numerator > 0 && this.below(denominator) < numerator;
   }
@@ -60,7 +70,10 @@ export class RandomStream implements Random {
     return out;
   }
 
-  /** Exponential with the given mean (below 2^34), in whole units; never above 6.93 means. */
+  /**
+   * Returns an exponentially distributed integer with the given mean (below 2^34), capped at 6.93 times the
+   * mean.
+   */
   exponential(mean: number): number {
     if (mean === 0) return 0;
     const word = this.generator.int32() >>> 0;
@@ -73,8 +86,9 @@ export class RandomStream implements Random {
 }
 
 /**
- * Quantiles of the exponential distribution with mean 1, in 1/65536: entry i is -ln(1 - i/256). The last one is cut at
- * ln(1024), where the tail beyond holds 0.1 % of the mass. A literal table, because Math.log differs between engines.
+ * Quantiles of the exponential distribution with mean 1, in 1/65536: entry i is -ln(1 - i/256). The last one
+ * is cut at ln(1024), where the tail beyond holds 0.1 % of the mass. A literal table, because Math.log
+ * differs between engines.
  */
 // prettier-ignore
 const exponentialQuantiles = Int32Array.of(

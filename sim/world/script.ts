@@ -1,26 +1,26 @@
 /**
- * Scripts are generators: client workloads and nemeses read like stories, `yield*` what they wait for, and are resumed by the scheduler with
- * the answer. Nothing about them depends on microtasks.
+ * Workloads and nemeses are scripts: generators that `yield*` what they wait for. The scheduler resumes them
+ * with the result, so they do not depend on microtasks.
  */
 import { nsPerMs } from '../../core/limits.ts';
 
 /** What a script waits for. */
-export type Wait = Sleep | Until | Asked;
+export type Wait = Sleep | Until | HostWait;
 
 interface Sleep {
   readonly kind: 'sleep';
   readonly ns: number;
 }
 
-/** Resumed with true when the condition holds (looked at every `conditionPollMs`), with false at the timeout. */
+/** Resumes with true once the condition holds (polled every `conditionPollMs`), or with false on timeout. */
 interface Until {
   readonly kind: 'until';
   readonly condition: () => boolean;
   readonly timeoutNs: number;
 }
 
-/** Anything else is asked of whoever runs the script, and only that knows what there is: a client's calls. */
-export interface Asked {
+/** Any other wait, such as a client's call. The host that runs the script interprets it. */
+export interface HostWait {
   readonly kind: string;
   readonly [detail: string]: unknown;
 }
@@ -35,16 +35,16 @@ export function isUntil(wait: Wait): wait is Until {
 
 export type Script<Result = void> = Generator<Wait, Result, unknown>;
 
-/** How often a script's condition is looked at, in virtual time. */
+/** How often a script's condition is polled, in simulated time. */
 export const conditionPollMs = 5;
 
-/** What a script asked for can't be. */
+/** Thrown when a script misuses the API, such as with an invalid duration or a missing `yield*`. */
 export class ScriptError extends Error {
   override readonly name = 'ScriptError';
 }
 
-/** So often a script may be resumed without time going by: one that never lets it go on would hold up the world. */
-const turnsAtOnceMax = 100_000;
+/** How many times a script may be resumed without simulated time passing. More than this means a livelock. */
+const resumesWithoutDelayMax = 100_000;
 
 export function* sleep(ms: number): Script {
   yield { kind: 'sleep', ns: nanoseconds(ms, 'sleep') };
@@ -52,7 +52,7 @@ export function* sleep(ms: number): Script {
 
 function nanoseconds(ms: number, what: string): number {
   if (ms >= 0 && ms < Infinity) return Math.round(ms * nsPerMs);
-  throw new ScriptError(`${what}: expected milliseconds from 0 on, got ${String(ms)}`);
+  throw new ScriptError(`${what}: expected a finite, non-negative number of milliseconds, got ${String(ms)}`);
 }
 
 /** Waits until the condition holds; returns whether it did within the timeout. */
@@ -60,25 +60,28 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
   return (yield { kind: 'until', condition, timeoutNs: nanoseconds(timeoutMs, 'until') }) as boolean;
 }
 
-/** Runs one script: asks the host to wait, resumes, until it returns. */
+/** Drives one script: returns each wait to the host, and resumes the script until it ends. */
 export class ScriptRunner {
   private readonly script: Script<unknown>;
   private waiting: Wait | null = null;
   private untilDeadlineNs = 0;
   private resumedNs = -1;
-  private turnsAtOnce = 0;
+  private resumesWithoutDelay = 0;
   done = false;
 
   constructor(own: Script<unknown>) {
     this.script = own;
   }
 
-  /** Resumes with the answer to the last wait. Returns the next wait, or null when the script has ended. */
-  resume(nowNs: number, answer: unknown): Wait | null {
-    if (nowNs !== this.resumedNs) this.turnsAtOnce = 0;
+  /**
+   * Resumes the script with the result of its last wait. Returns the next wait, or null if the script has
+   * ended.
+   */
+  resume(nowNs: number, result: unknown): Wait | null {
+    if (nowNs !== this.resumedNs) this.resumesWithoutDelay = 0;
     this.resumedNs = nowNs;
     const step =
-      ++this.turnsAtOnce < turnsAtOnceMax ? this.script.next(answer) : this.script.throw(endless());
+      ++this.resumesWithoutDelay < resumesWithoutDelayMax ? this.script.next(result) : this.script.throw(livelockError());
     if (step.done === true) {
       this.done = true;
       this.waiting = null;
@@ -90,7 +93,8 @@ export class ScriptRunner {
   }
 
   /**
-   * A wake-up is due. Returns the wait that goes on (a condition that does not hold yet), or the one that follows.
+   * Handles a timer wake-up. Returns the same wait if its condition does not hold yet, and otherwise the next
+   * wait.
    */
   wake(nowNs: number): Wait | null {
     const waiting = this.waiting;
@@ -101,34 +105,43 @@ export class ScriptRunner {
   }
 }
 
-function endless(): ScriptError {
+function livelockError(): ScriptError {
   return new ScriptError(
-    `a script went on ${turnsAtOnceMax} times and no time went by: does it sleep(0) in a loop?`,
+    `a script was resumed ${resumesWithoutDelayMax} times without simulated time passing: does it call sleep(0) in a loop?`,
   );
 }
 
-/** When the host should wake the script for this wait, ns from now; a call wakes it by its answer instead. */
+/**
+ * Returns the delay in ns after which the host should call `wake`. A client's call is resumed by its response
+ * instead.
+ */
 export function wakeDelayNs(wait: Wait): number {
   return isSleep(wait) ? wait.ns : conditionPollMs * nsPerMs;
 }
 
-/** So many scripts that were made and never begun are no plan for later. */
-const unbegunMax = 10;
+/** This many generators that were created but never started indicate a missing `yield*`. */
+const unstartedMax = 10;
 
-/** Nor is one that its maker has left alone through so many waits. Most workloads have no end at which it could be told. */
-const unbegunWaitsMax = 100;
+/**
+ * A generator that is still not started after this many waits also indicates a missing `yield*`. Most
+ * workloads never end, so the check cannot wait for the end.
+ */
+const unstartedWaitsMax = 100;
 
-/** Takes note of a script that was made. Set only while a person's script has its turn. */
-let noteMade: ((name: string, made: Script<unknown>) => Script<unknown>) | null = null;
+/** Tracks each generator that is created. Set only while a user's script is running. */
+let trackScript: ((name: string, created: Script<unknown>) => Script<unknown>) | null = null;
 
-/** The same function; but where a scenario calls it without `yield*`, that is told with the line, as it is of a client's calls. */
+/**
+ * Wraps a generator function so that calling it without `yield*` in a scenario is reported with the source
+ * line.
+ */
 export function script<Make extends (...args: never[]) => unknown>(
   make: Make,
   name = make.name || 'script',
 ): Make {
   return function (this: unknown, ...args: never[]): unknown {
-    const made = make.apply(this, args);
-    return noteMade !== null && isScript(made) ? noteMade(name, made) : made;
+    const created = make.apply(this, args);
+    return trackScript !== null && isScript(created) ? trackScript(name, created) : created;
   } as Make;
 }
 
@@ -136,7 +149,7 @@ export function script<Make extends (...args: never[]) => unknown>(
 export interface CallRules {
   /** The properties whose own methods are checked too. Their calls are named `property.method`. */
   readonly nested?: readonly string[];
-  /** Returns what is wrong with the arguments of a call, or null. */
+  /** Returns a description of the problem with a call's arguments, or null if they are valid. */
   readonly checkArguments?: (call: string, args: readonly unknown[]) => string | null;
 }
 
@@ -167,51 +180,52 @@ export function watchCalls<Holder extends object>(
  * Runs a user's script, and throws ScriptError if it forgets a `yield*`: such a call does nothing, so the run
  * would pass. `subject` is the script's argument, a client or a nemesis.
  */
-export function* strictly<Subject extends object>(
+export function* runUserScript<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
   rules?: CallRules,
 ): Script {
-  // Made at the call, for only then has their stack its line; each with the number of waits before it.
-  const unbegun = new Map<ScriptError, number>();
+  // One error per unstarted generator, with the number of waits before it. The error is created at the call,
+  // so that its stack has the right line.
+  const unstarted = new Map<ScriptError, number>();
   let waits = 0;
-  const last = (): ScriptError | undefined => [...unbegun.keys()].at(-1);
-  function* begun(made: Script<unknown>, mistake: ScriptError): Script<unknown> {
-    unbegun.delete(mistake);
-    return yield* made;
+  const last = (): ScriptError | undefined => [...unstarted.keys()].at(-1);
+  function* started(created: Script<unknown>, usageError: ScriptError): Script<unknown> {
+    unstarted.delete(usageError);
+    return yield* created;
   }
-  const note = (name: string, made: Script<unknown>): Script<unknown> => {
-    if (unbegun.size >= unbegunMax) throw last();
-    const mistake = new ScriptError(`${name}(...) does nothing without yield* before it`);
-    unbegun.set(mistake, waits);
-    return begun(made, mistake);
+  const track = (name: string, created: Script<unknown>): Script<unknown> => {
+    if (unstarted.size >= unstartedMax) throw last();
+    const usageError = new ScriptError(`${name}(...) does nothing without yield* before it`);
+    unstarted.set(usageError, waits);
+    return started(created, usageError);
   };
-  const inTurn = <Result>(act: () => Result): Result => {
-    const before = noteMade;
-    noteMade = note;
+  const withTracking = <Result>(act: () => Result): Result => {
+    const before = trackScript;
+    trackScript = track;
     try {
       return act();
     } finally {
-      noteMade = before;
+      trackScript = before;
     }
   };
-  const own = inTurn(() => start(watchCalls(subject, rules)));
+  const own = withTracking(() => start(watchCalls(subject, rules)));
   if (own !== undefined && !isScript(own))
     throw new ScriptError('a workload or a nemesis must be a function* that waits with yield*');
-  for (let step = inTurn(() => own?.next()); step?.done === false; waits++) {
+  for (let step = withTracking(() => own?.next()); step?.done === false; waits++) {
     if (isScript(step.value))
-      throw last() ?? new ScriptError('a script is waited for by yield*, with the star');
-    for (const [mistake, since] of unbegun) if (waits - since >= unbegunWaitsMax) throw mistake;
-    let answer: unknown;
+      throw last() ?? new ScriptError('a script must be awaited with yield*, not yield');
+    for (const [usageError, since] of unstarted) if (waits - since >= unstartedWaitsMax) throw usageError;
+    let result: unknown;
     try {
-      answer = yield step.value;
+      result = yield step.value;
     } catch (error) {
-      step = inTurn(() => own?.throw(error));
+      step = withTracking(() => own?.throw(error));
       continue;
     }
-    step = inTurn(() => own?.next(answer));
+    step = withTracking(() => own?.next(result));
   }
-  if (unbegun.size > 0) throw last();
+  if (unstarted.size > 0) throw last();
 }
 
 function isScript(value: unknown): value is Script<unknown> {

@@ -1,11 +1,11 @@
 /**
  * TCP over the world's links. Bytes arrive once and in order, or the connection ends.
  *
- *     lost, partitioned, corrupt   retransmitted after 200 ms with exponential backoff, then ETIMEDOUT (as Linux)
- *     held                         the segment waits on the link, and later segments wait for it at the receiver
+ *     lost, partitioned, corrupt   retransmitted with backoff from 200 ms, then ETIMEDOUT (as on Linux)
+ *     held                         waits on the link, and later segments wait for it at the receiver
  *     no listener                  ECONNREFUSED
- *     the process ends             its kernel closes the connection, and resets it if more data arrives
- *     power loss                   retransmission stops; the peer gets ECONNRESET after 2 s, as from a keep-alive
+ *     the process ends             its kernel closes the connection, and resets it on more data
+ *     power loss                   no retransmission; the peer gets ECONNRESET after 2 s (keep-alive)
  *     the process is paused        its kernel accepts connections and data until the window is full
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
@@ -29,15 +29,15 @@ export interface TcpHandler {
   onError(code: TcpErrorCode): void;
 }
 
-/** What travels on a link. */
+/** A TCP segment on a link. */
 export interface TcpSegment {
   readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset';
   readonly from: number;
   readonly to: number;
-  /** Its position in its direction, or -1 if it does not wait for earlier segments. */
+  /** The sequence number within its direction, or -1 if the segment is handled out of order. */
   readonly sequence: number;
   readonly bytes: Uint8Array;
-  /** The trace event that led to it. */
+  /** The trace event that caused the segment. */
   readonly cause: number;
 }
 
@@ -183,7 +183,7 @@ export class TcpSocket {
   readonly local: TcpAddress;
   readonly remote: TcpAddress;
   private readonly tcp: TcpNetwork;
-  /** Null if it exists only to refuse a connection. */
+  /** Null if the socket exists only to refuse a connection. */
   private readonly sockets: TcpSockets | null;
   private readonly protocols: readonly string[] | null;
   private handler: TcpHandler | null = null;
@@ -217,7 +217,9 @@ export class TcpSocket {
     return this.peer?.protocols ?? null;
   }
 
-  /** The space that is left in the window. While it is negative, the writer should wait for `whenWritable`. */
+  /**
+   * The space that is left in the window. While it is negative, the writer should wait for `whenWritable`.
+   */
   get windowBytes(): number {
     return tcpWindowBytes - this.unconsumedBytes;
   }

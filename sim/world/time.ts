@@ -1,45 +1,46 @@
 /**
- * Time in a world. There is one true time, in whole nanoseconds below 2^53, and it moves only from one event to the next: `Scheduler` says who
- * runs next, by (time, sequence) alone. Every machine sees it through a clock of its own, which may be wrong:
+ * Simulated time. True time is in whole nanoseconds below 2^53 and jumps from one event to the next.
+ * `Scheduler` orders events by (time, sequence number) alone. Each machine reads time through its own clock,
+ * which may be wrong:
  *
  *     true time          0 s     1 s     2 s     3 s
  *     +100,000 ppm       0       1.1     2.2     3.3       drift
- *     frozen at 1 s      0       1       1       1         its timers wait
- *     stepped by -5 s    the time of day goes back, monotonic time and timers go on
+ *     frozen at 1 s      0       1       1       1         timers do not fire
+ *     stepped by -5 s    the wall clock goes back; monotonic time and timers are unaffected
  */
 import { assert, AssertionError } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
 
-/** The time of day at which every run begins: 2026-01-01 in nanoseconds since 1970. */
+/** The wall-clock time at which every run begins: 2026-01-01, in nanoseconds since 1970. */
 export const epochNs = 1_767_225_600_000_000_000n;
 
-/** A machine's time of day is set forward or back by at most 30 days at once. */
+/** The largest step of a wall clock: 30 days. */
 export const clockStepNsMax = 30 * 86_400 * 1000 * nsPerMs;
 
 const million = 1_000_000;
 
-/** A clock that runs half as fast again, or at half the speed, is as wrong as one may be. */
+/** The largest drift: a clock runs at between 0.5 and 1.5 times the true speed. */
 export const driftPpmMax = 500_000;
 
 /**
- * A machine's clock, by the world's true time: it may run fast or slow, stand still, and its time of day may be stepped. Its monotonic
- * time never goes back. Integers only: what it shows is exact.
+ * A machine's clock, as a function of true time. It can drift or freeze, and its wall-clock time can be
+ * stepped. Its monotonic time never goes backwards. It uses only integer arithmetic, so readings are exact.
  */
 export class VirtualClock {
-  /** How much faster than the world's it runs, in parts per million; negative: slower. */
+  /** How much faster than true time the clock runs, in parts per million. Negative means slower. */
   driftPpm = 0;
   frozen = false;
-  /** By how much the time of day was stepped, altogether. */
+  /** The sum of all wall-clock steps. */
   steppedNs = 0;
   private sinceWorldNs = 0;
   private sinceLocalNs = 0;
 
-  /** It shows the world's time, and always has. */
+  /** Whether the clock's monotonic time equals true time. */
   get isTrue(): boolean {
     return this.driftPpm === 0 && !this.frozen && this.sinceLocalNs === this.sinceWorldNs;
   }
 
-  /** Monotonic time at this time of the world, which is not before the last change. */
+  /** Converts true time to this clock's monotonic time. `worldNs` must not precede the last call of `run`. */
   localNs(worldNs: number): number {
     if (this.frozen) return this.sinceLocalNs;
     const elapsed = worldNs - this.sinceWorldNs;
@@ -49,7 +50,10 @@ export class VirtualClock {
     return this.sinceLocalNs + Math.floor(elapsed / million) * rate + rest;
   }
 
-  /** The first time of the world at which the clock shows this; Infinity as long as it stands still before. */
+  /**
+   * Returns the earliest true time at which the clock reads `localNs`, or Infinity if the clock is frozen
+   * before then.
+   */
   worldNs(localNs: number): number {
     const ahead = localNs - this.sinceLocalNs;
     if (ahead <= 0) return this.sinceWorldNs;
@@ -59,12 +63,12 @@ export class VirtualClock {
     return this.sinceWorldNs + Math.floor(ahead / rate) * million + rest;
   }
 
-  /** Nanoseconds since 1970. */
+  /** Returns the wall-clock time in nanoseconds since 1970. */
   wallNs(worldNs: number): bigint {
     return epochNs + BigInt(this.localNs(worldNs) + this.steppedNs);
   }
 
-  /** From this time of the world on it runs like this. */
+  /** Changes the drift, or freezes or thaws the clock, from the true time `worldNs` on. */
   run(worldNs: number, { driftPpm = this.driftPpm, frozen = this.frozen }): void {
     assert(Math.abs(driftPpm) <= driftPpmMax, `a drift of ${driftPpm} ppm is beyond ${driftPpmMax}`);
     this.sinceLocalNs = this.localNs(worldNs);
@@ -73,13 +77,16 @@ export class VirtualClock {
     this.frozen = frozen;
   }
 
-  /** Sets the time of day forward or back; monotonic time goes on as it was. */
+  /** Steps the wall clock forward or back. Monotonic time is not affected. */
   step(byNs: number): void {
     this.steppedNs += byNs;
   }
 }
 
-/** What comes out of a column of doubles is one to V8, and each object that holds it has a box for it. Rows and names of endpoints are small. */
+/**
+ * Converts a value from a Float64Array to a small integer where possible. Otherwise V8 treats it as a double
+ * and boxes it in every object that stores it.
+ */
 function unboxed(value: number): number {
   const small = value | 0;
   return small === value ? small : value;
@@ -88,10 +95,13 @@ function unboxed(value: number): number {
 const initialCapacity = 256;
 const heapArity = 4;
 
-/** Interventions come before everything else at their time, wherever they came from: a script or a recorded list. */
-const interventionSequenceStart = -(2 ** 52);
+/**
+ * Faults run before all other events with the same time, whether they come from a script or from a recorded
+ * fault schedule.
+ */
+const faultSequenceStart = -(2 ** 52);
 
-/** An event that waits for its time. */
+/** An event in the queue. */
 interface PendingEvent {
   readonly timeNs: number;
   readonly kind: number;
@@ -102,14 +112,15 @@ interface PendingEvent {
 }
 
 /**
- * Who runs next is decided by (time, sequence) alone. A 4-ary heap of slot numbers over typed columns: no object per event,
- * no comparator call. The popped event is left in the `current` fields until the next pop.
+ * The event queue, ordered by (time, sequence number) alone. It is a 4-ary heap of slot numbers over typed
+ * arrays, which avoids an object per event and comparator calls. `next` loads the popped event into this
+ * object's public fields.
  */
 export class Scheduler {
   nowNs = 0;
   processed = 0;
 
-  /** The event that runs now. */
+  /** The fields of the current event. */
   kind = 0;
   target = 0;
   a = 0;
@@ -129,7 +140,7 @@ export class Scheduler {
   private slots = 0;
   private size = 0;
   private nextSequence = 0;
-  private nextInterventionSequence = interventionSequenceStart;
+  private nextFaultSequence = faultSequenceStart;
 
   get pending(): number {
     return this.size;
@@ -145,8 +156,8 @@ export class Scheduler {
   }
 
   /** Like `schedule`, but ahead of every ordinary event of the same time. */
-  scheduleIntervention(timeNs: number, kind: number, a: number, payload: unknown): void {
-    this.insert(timeNs, this.nextInterventionSequence++, kind, 0, a, 0, payload);
+  scheduleFault(timeNs: number, kind: number, a: number, payload: unknown): void {
+    this.insert(timeNs, this.nextFaultSequence++, kind, 0, a, 0, payload);
   }
 
   private insert(
@@ -190,7 +201,10 @@ export class Scheduler {
     return true;
   }
 
-  /** Takes waiting events out of the queue, in the order in which they would have come. Rarely used: it looks at all of them. */
+  /**
+   * Removes the matching events from the queue and returns them in order. It scans the whole queue, so use it
+   * rarely.
+   */
   takeOut(matches: (kind: number, target: number, a: number, b: number) => boolean): PendingEvent[] {
     const { heap, times, sequences, kinds, targets, as, bs } = this;
     const kept: number[] = [];

@@ -34,18 +34,18 @@ function filled(): MvccStore {
 }
 
 describe('apply range', () => {
-  it('reads an old revision, with the present one in the header', () => {
+  it('reads an old revision and reports the current one in the header', () => {
     const response = range(filled(), { revision: 3 });
     expect(response).toMatchObject({ range: { header: { revision: 5 }, count: 2, more: false } });
     expect(keysOf(response)).toBe('ab');
   });
 
-  it('refuses a future revision and takes negative ones for now', () => {
+  it('rejects a future revision and treats a negative one as current', () => {
     expect(range(filled(), { revision: 6 })).toBe(errors.futureRevision);
     expect(keysOf(range(filled(), { revision: -3 }))).toBe('abc');
   });
 
-  it('says that there is more, and counts all', () => {
+  it('sets more when limited, and counts all keys', () => {
     expect(range(filled(), { limit: 2 })).toMatchObject({ range: { more: true, count: 3 } });
     expect(keysOf(range(filled(), { limit: 2 }))).toBe('ab');
     expect(range(filled(), { limit: 3 })).toMatchObject({ range: { more: false, count: 3 } });
@@ -70,7 +70,7 @@ describe('apply range', () => {
     expect(keysOf(range(filled(), { sort_target: 'MOD', limit: 1 }))).toBe('a');
   });
 
-  it('filters by revisions, and counts as if it did not', () => {
+  it('filters by revision without affecting the count', () => {
     expect(keysOf(range(filled(), { min_mod_revision: 4 }))).toBe('bc');
     expect(keysOf(range(filled(), { max_mod_revision: 4 }))).toBe('ac');
     expect(keysOf(range(filled(), { min_create_revision: 3 }))).toBe('ac');
@@ -89,7 +89,7 @@ describe('apply range', () => {
 });
 
 describe('apply put and delete', () => {
-  it('gives the previous pair only if asked and there was one', () => {
+  it('returns the previous pair only if requested and present', () => {
     const store = newStore();
     expect(put(store, 'a', '1', { prev_kv: true })).toEqual({
       kind: 'put',
@@ -101,7 +101,7 @@ describe('apply put and delete', () => {
     expect(put(store, 'a', '3')).not.toHaveProperty('put.prev_kv');
   });
 
-  it('keeps value or lease if asked, and fails without a key to keep them from', () => {
+  it('keeps the value or lease on request, and fails if the key does not exist', () => {
     const store = newStore();
     const leases = new Set([7n]);
     expect(put(store, 'a', '', { ignore_value: true })).toBe(errors.keyNotFound);
@@ -115,14 +115,14 @@ describe('apply put and delete', () => {
     expect(range(store)).toMatchObject({ range: { kvs: [{ value: '1', lease: 0n, version: 3 }] } });
   });
 
-  it('refuses a lease that is not there', () => {
+  it('rejects an unknown lease', () => {
     const store = newStore();
     expect(put(store, 'a', '1', { lease: 7n })).toBe(errors.leaseNotFound);
     expect(put(store, 'a', '', { lease: 7n, ignore_value: true })).toBe(errors.leaseNotFound);
     expect(store.currentRevision).toBe(1);
   });
 
-  it('deletes a range, counts it and gives the pairs back if asked', () => {
+  it('deletes a range, counts the keys and returns the pairs on request', () => {
     const store = filled();
     const request = { key: text('a'), range_end: text('c'), prev_kv: true };
     expect(applyRequest(store, { kind: 'delete_range', delete_range: request })).toMatchObject({
@@ -140,7 +140,7 @@ describe('apply put and delete', () => {
 });
 
 describe('responses and requests', () => {
-  it('get their member in the outermost header only', () => {
+  it('carry the member id in the outermost header only', () => {
     const store = newStore();
     const member = { cluster_id: 1n, member_id: 2n, raft_term: 3 };
     const nested = applyRequest(store, {

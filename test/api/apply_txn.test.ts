@@ -56,7 +56,7 @@ describe('txn compare', () => {
   const outcomes = (make: (result: Compare['result']) => Compare): string =>
     results.filter((result) => succeeded(filled(), make(result))).join(' ');
 
-  it('has the present field left of the operator, for all targets', () => {
+  it('puts the current field on the left of the operator, for all targets', () => {
     const key = text('b');
     expect(outcomes((result) => ({ target: 'VERSION', result, key, version: 2 }))).toBe('EQUAL');
     expect(outcomes((result) => ({ target: 'VERSION', result, key, version: 1 }))).toBe('GREATER NOT_EQUAL');
@@ -164,17 +164,17 @@ describe('txn', () => {
   });
 });
 
-describe('a txn that can not be done as a whole', () => {
+describe('a failing txn', () => {
   const failing: readonly (readonly [string, RequestOp, ClientResponse])[] = [
     ['ignore_value on a missing key', put('x', '', { ignore_value: true }), errors.keyNotFound],
     ['ignore_lease on a missing key', put('x', '', { ignore_lease: true }), errors.keyNotFound],
-    ['a lease that is not there', put('x', '', { lease: 5n }), errors.leaseNotFound],
+    ['an unknown lease', put('x', '', { lease: 5n }), errors.leaseNotFound],
     ['no key and no lease', put('x', '', { lease: 5n, ignore_value: true }), errors.keyNotFound],
     ['a range at a future revision', get('a', 5), errors.futureRevision],
     ['a range at a negative, compacted revision', get('a', -2), errors.compacted],
     ['a range nested in a txn', txn([], [get('a', 99)]), errors.futureRevision],
   ];
-  it.each(failing)('is not persisted in part: %s', (_name, op, error) => {
+  it.each(failing)('has no partial effect: %s', (_name, op, error) => {
     const store = filled();
     const { digest } = store;
     expect(applyRequest(store, txn([], [put('c', '1'), remove('a'), op]))).toBe(error);
@@ -183,7 +183,7 @@ describe('a txn that can not be done as a whole', () => {
     expect(applyRequest(store, put('c', '1'))).toMatchObject({ put: { header: { revision: 5 } } });
   });
 
-  it('fails alike if its own delete takes the key away first, as an entry from a real etcd may', () => {
+  it('also fails if its own delete removes the key first, as in an entry from a real etcd', () => {
     const store = filled();
     const keep = put('b', '', { ignore_value: true });
     expect(applyRequest(store, txn([], [remove('a', '\0'), keep]))).toBe(errors.keyNotFound);
@@ -194,7 +194,7 @@ describe('a txn that can not be done as a whole', () => {
     expect(contents(store)).toBe('');
   });
 
-  it('names the put if a put and a range fail', () => {
+  it("reports the put's error if both a put and a range fail", () => {
     const request = txn([], [get('a', 99), put('x', '', { ignore_value: true })]);
     expect(applyRequest(filled(), request)).toBe(errors.keyNotFound);
   });

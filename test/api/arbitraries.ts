@@ -10,13 +10,16 @@ import type {
 import type { ByteString } from '../../core/base/bytes.ts';
 import { ProtobufWriter } from '../../core/base/protobuf.ts';
 
-/** Few keys, so that operations meet; with bytes that text can't hold, and keys that are prefixes of others. */
+/**
+ * A small key set, so that operations collide. It includes non-UTF-8 bytes and keys that are prefixes of
+ * others.
+ */
 export const keys = ['\0', 'a', 'a\0', 'ab', 'b', 'c', '\x7f', '\xff', '\xff\xff'] as ByteString[];
 const end = fc.constantFrom(...([...keys, '\0', '\0', 'd'] as ByteString[]));
 export const key = fc.constantFrom(...keys);
 export const value = fc.constantFrom(...(['', '0', '1', 'xy', '\x80\xfe', 'v'.repeat(200)] as ByteString[]));
 
-/** How far revisions in requests reach; tests of a store choose about as many as it has. */
+/** The largest revision in generated requests. Store tests set it near the store's revision. */
 interface Bounds {
   readonly revisionMax: number;
 }
@@ -51,7 +54,7 @@ export function rangeRequest(bounds: Bounds): fc.Arbitrary<RangeRequest> {
   return fc.oneof(fc.record(plain, keyOnly), all);
 }
 
-/** Most without lease: a store without leases refuses every one. */
+/** Most puts have no lease, because a store without leases rejects any that do. */
 export function putRequest(lease: fc.Arbitrary<bigint>): fc.Arbitrary<PutRequest> {
   const nonEmpty = value.filter((text) => text.length > 0);
   return fc.oneof(
@@ -114,7 +117,10 @@ export function requestOp(bounds: Bounds, depth = 2): fc.Arbitrary<RequestOp> {
   return fc.oneof(...leaves, { weight: 2, arbitrary: nested });
 }
 
-/** A raft entry with a put in a txn in a txn and so on, written from its end, since encoders may call themselves. */
+/**
+ * A Raft entry with a put nested in `levels` txns. It is built backwards by hand, because the encoder is
+ * recursive.
+ */
 export function deepTxn(levels: number): Uint8Array {
   const reversed = [0x12, 3, 0x0a, 1, 0x6b].toReversed();
   const wrap = (tag: number): void => {
@@ -124,7 +130,7 @@ export function deepTxn(levels: number): Uint8Array {
     for (const byte of writer.finish().toReversed()) reversed.push(byte);
   };
   for (let level = 0; level < levels; level++) {
-    // As an operation of `success`, in a txn that is an operation.
+    // Wrap as an operation of `success`, then as a nested txn (or the top-level request).
     wrap(0x12);
     wrap(level === levels - 1 ? 0x32 : 0x22);
   }

@@ -24,12 +24,12 @@ import {
 const calls = Number(process.env['DETCD_ORACLE_CALLS'] ?? 500);
 const seed = Number(process.env['DETCD_ORACLE_SEED'] ?? 1);
 
-// The member that answered and its term are not ours; the revision, which stays, must be.
-const nobody = { cluster_id: 0n, member_id: 0n, raft_term: 0 };
+// Zero the header fields that differ from a real etcd's. The revision is kept and must match.
+const zeroMember = { cluster_id: 0n, member_id: 0n, raft_term: 0 };
 
 const methods = { range: 'Range', put: 'Put', delete_range: 'DeleteRange', txn: 'Txn' } as const;
 
-describe.runIf(hasEtcd)('a real etcd is the oracle', () => {
+describe.runIf(hasEtcd)('compared with a real etcd', () => {
   const sent: RequestOp[] = [];
   let etcd: EtcdProcess;
   let grpc: GrpcSession;
@@ -43,16 +43,16 @@ describe.runIf(hasEtcd)('a real etcd is the oracle', () => {
     };
   });
 
-  async function ask(request: RequestOp): Promise<ClientResponse> {
+  async function send(request: RequestOp): Promise<ClientResponse> {
     const { status, message, body } = await grpc.call(
       `etcdserverpb.KV/${methods[request.kind]}`,
       encodeRequest(request),
     );
     if (status !== 0) return { kind: 'error', code: status as 3, message };
-    return withMember(decodeResponse(request.kind, body), nobody);
+    return withMember(decodeResponse(request.kind, body), zeroMember);
   }
 
-  it(`answers ${calls} random calls as it does, and hashes alike`, async () => {
+  it(`detcd gives the same responses and hashes for ${calls} random calls`, async () => {
     const store = newStore();
     const leases = new Set([1n, grantedLease]);
     for (const lease of leases) await grantLease(grpc, lease);
@@ -63,7 +63,7 @@ describe.runIf(hasEtcd)('a real etcd is the oracle', () => {
       if (refused === errors.duplicateKey && stricterThanEtcd(request)) continue;
       const ours = refused ?? applyRequest(store, request, leases);
       if (ours.kind !== 'error') succeeded++;
-      const theirs = await ask(request);
+      const theirs = await send(request);
       expect(ours, `call ${position} (seed ${seed}): ${describeRequest(request)}`).toEqual(theirs);
       if (refused === null && !isReadOnly(request)) sent.push(request);
     }
@@ -73,7 +73,7 @@ describe.runIf(hasEtcd)('a real etcd is the oracle', () => {
     }
   });
 
-  it('refuses too many operations, counted over nesting, at the same bound', async () => {
+  it('detcd enforces the same nested operation limit', async () => {
     for (const [outer, inner] of [
       [128, 0],
       [129, 0],
@@ -84,13 +84,13 @@ describe.runIf(hasEtcd)('a real etcd is the oracle', () => {
     ] as const) {
       const request = nested(outer, inner);
       const refused = validateRequest(request);
-      const theirs = await ask(request);
+      const theirs = await send(request);
       const wanted = refused ?? { kind: 'txn' };
       expect(theirs, `${outer} operations, ${inner} in a nested txn`).toMatchObject(wanted);
     }
   });
 
-  it('writes the same entry bytes into its WAL', async () => {
+  it('detcd encodes the same WAL entry bytes', async () => {
     grpc.close();
     await etcd.stop();
     const entries = normalEntries(etcd.segment()).filter((data) => {

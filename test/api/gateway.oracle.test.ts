@@ -23,7 +23,7 @@ const unary = (kind: ClientRequest['kind']): boolean => kind !== 'lease_keep_ali
 /** Whether etcd writes the request into its log as it is. */
 function goesThroughTheLog({ request }: Call): boolean {
   if (!isRaftRequest(request) || validateRequest(request) !== null) return false;
-  // Linearizable reads need no entry; without an id the member adds one; a client without a token is refused at once.
+  // Linearizable reads need no entry, and the member adds an id to a lease grant that has none.
   if (request.kind === 'range') return false;
   return request.kind !== 'lease_grant' || request.lease_grant.ID !== undefined;
 }
@@ -42,8 +42,8 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     };
   });
 
-  /** Asks in JSON, and compares the text of the answer with what we print for it. */
-  async function ask(call: Call, token?: string): Promise<void> {
+  /** Sends a JSON request and checks that detcd formats the response exactly as etcd did. */
+  async function send(call: Call, token?: string): Promise<void> {
     const { request, error } = call;
     const [path] = rpcs[request.kind].httpPaths;
     const json = requestToJson(request);
@@ -51,7 +51,7 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     if (path === undefined) return;
     const headers = token === undefined ? {} : { authorization: token };
     if (request.kind === 'member_add') await earlyInASecond();
-    const { status, body: text } = await etcd.ask('POST', path, json, headers);
+    const { status, body: text } = await etcd.request('POST', path, json, headers);
     if (error !== undefined) {
       expect(text, `${path} ${json}`).toBe(errorToJson(errors[error]));
       expect(status, `${path} ${json}`).toBe(httpStatusOf(errors[error].code));
@@ -66,30 +66,33 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
   }
 
   /**
-   * etcd answers a membership change before its raft knows that the entry is applied, and raft drops, without a word to the
-   * waiting client, a change that is proposed before that. A write that commits comes after it.
+   * etcd responds to a membership change before its raft node has marked the entry as applied. Until then,
+   * raft silently drops further changes. Committing a write waits past that window.
    */
   async function settle(): Promise<void> {
-    await etcd.ask('POST', '/v3/kv/put', '{"key":"Zm9v"}');
+    await etcd.request('POST', '/v3/kv/put', '{"key":"Zm9v"}');
   }
 
-  /** etcd makes a member's id from its URLs and the second: later, one that is added again is refused for its URLs, no longer for its id. */
+  /**
+   * Waits for the start of a second. etcd derives a member id from the URLs and the current second, so a
+   * duplicate add fails with "member exists" only within the same second.
+   */
   async function earlyInASecond(): Promise<void> {
     const passedMs = Date.now() % 1000;
     if (passedMs > 500) await new Promise((resolve) => setTimeout(resolve, 1000 - passedMs));
   }
 
-  it('prints and takes what we print and take, errors included', async () => {
-    for (const call of calls) await ask(call);
+  it('uses the same JSON for requests, responses and errors', async () => {
+    for (const call of calls) await send(call);
     const login = { name: fromText('root'), password: fromText('<p>') };
-    const { body: text } = await etcd.ask('POST', '/v3/auth/authenticate', JSON.stringify(login));
-    const answer = responseFromJson('authenticate', text);
-    const token = answer.kind === 'authenticate' ? answer.authenticate.token : '';
+    const { body: text } = await etcd.request('POST', '/v3/auth/authenticate', JSON.stringify(login));
+    const response = responseFromJson('authenticate', text);
+    const token = response.kind === 'authenticate' ? response.authenticate.token : '';
     expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
-    for (const call of rootCalls) await ask(call, token);
+    for (const call of rootCalls) await send(call, token);
   }, 30_000);
 
-  it('has answers whose bytes we would write, in gRPC', async () => {
+  it('sends gRPC responses that re-encode to the same bytes', async () => {
     const reads = requestKinds.filter((kind) =>
       /_list$|^hash|^status$|_leases$|^defragment$|^alarm$/.test(kind),
     );
@@ -102,7 +105,7 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     }
   });
 
-  it('has put into its WAL what we would have', async () => {
+  it('writes the same WAL entries as detcd would', async () => {
     grpc.close();
     await etcd.stop();
     const entries = normalEntries(etcd.segment());

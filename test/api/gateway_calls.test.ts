@@ -3,7 +3,7 @@ import { routeOf } from '../../core/api/json.ts';
 import { requestKinds, rpcs } from '../../core/api/rpcs.ts';
 import { calls, rootCalls } from './gateway_calls.ts';
 
-it('the calls are of every kind, and find their way', () => {
+it('the sample calls cover every request kind, and every gateway path is routed', () => {
   const kinds = new Set([...calls, ...rootCalls].map(({ request }) => request.kind));
   expect(requestKinds.filter((kind) => !kinds.has(kind))).toEqual([]);
   for (const kind of requestKinds) for (const path of rpcs[kind].httpPaths) expect(routeOf(path)).toBe(kind);

@@ -4,7 +4,7 @@ import { fromText } from '../../core/base/bytes.ts';
 
 export interface Call {
   readonly request: ClientRequest;
-  /** What a fresh etcd refuses it with when the calls before it were made. */
+  /** The error that a fresh etcd returns after all earlier calls in the list. */
   readonly error?: ErrorName;
 }
 
@@ -58,7 +58,10 @@ const leaseCalls: readonly Call[] = [
   ok({ kind: 'lease_revoke', lease_revoke: { ID: 7n } }),
 ];
 
-/** Whether etcd takes them. With a learner there already, those that it takes are refused for being one too many. */
+/**
+ * Peer URLs and whether etcd accepts them. With a learner already present, valid ones fail with
+ * tooManyLearners.
+ */
 export const peerUrls: readonly (readonly [string, boolean])[] = [
   ['http://127.0.0.1:2', true],
   ['  https://h:2\t', true],
@@ -176,14 +179,14 @@ const authCalls: readonly Call[] = [
   ok({ kind: 'authenticate', authenticate: { name: user, password: text('pw') } }),
 ];
 
-/** With a token of root. */
+/** Calls made with root's token. */
 export const rootCalls: readonly Call[] = [
   refused('invalidAuthManagement', { kind: 'user_delete', user_delete: { name: root } }),
   ok({ kind: 'user_delete', user_delete: { name: user } }),
   ok({ kind: 'auth_disable', auth_disable: {} }),
 ];
 
-/** Every kind, and every error that one member alone can be brought to. */
+/** Calls that cover every request kind and every error that a single member can produce. */
 export const calls: readonly Call[] = [
   ...keyValueCalls,
   ...leaseCalls,

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { errorOfText, errors } from '../../core/api/errors.ts';
+import { errorFromMessage, errors } from '../../core/api/errors.ts';
 import {
   errorToJson,
   httpStatusOf,
@@ -20,8 +20,8 @@ import { type ByteString, fromText } from '../../core/base/bytes.ts';
 
 const member = '"cluster_id":"6012025715201963436","member_id":"6662698563040693991"';
 
-/** As the gateway of etcd 3.4.23 printed them. */
-const answers: readonly (readonly [RequestKind, string])[] = [
+/** Responses recorded from the gateway of etcd 3.4.23. */
+const recordedResponses: readonly (readonly [RequestKind, string])[] = [
   [
     'put',
     `{"header":{${member},"revision":"3","raft_term":"2"},"prev_kv":{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}}`,
@@ -54,12 +54,12 @@ const answers: readonly (readonly [RequestKind, string])[] = [
   ['authenticate', `{"header":{${member},"revision":"2","raft_term":"2"},"token":"IWDnupEluPCFTvLY.69"}`],
 ];
 
-describe('answers in JSON', () => {
-  it.each(answers)('%s is printed as by a real gateway', (kind, text) => {
+describe('JSON responses', () => {
+  it.each(recordedResponses)('%s is printed as by a real gateway', (kind, text) => {
     expect(responseToJson(responseFromJson(kind, text))).toBe(text);
   });
 
-  it('of a watch, with its events, come as lines', () => {
+  it('stream watch events as lines', () => {
     const header = { cluster_id: 6012025715201963436n, member_id: 6662698563040693991n, raft_term: 2 };
     const kv = { key: fromText('foo'), value: fromText('bar'), version: 1, lease: 0n };
     const line = messageToJson(watchRpc.response, {
@@ -87,7 +87,7 @@ describe('answers in JSON', () => {
     expect(messageToJson(snapshotRpc.response, piece)).toContain('"remaining_bytes":"5","blob":"YWJj"}');
   });
 
-  it('that are errors have text and code', () => {
+  it('include the message and code of an error', () => {
     expect(errorToJson(errors.leaseExists)).toBe(
       '{"error":"etcdserver: lease already exists","message":"etcdserver: lease already exists","code":9}',
     );
@@ -96,8 +96,8 @@ describe('answers in JSON', () => {
     expect([errors.noLeader, errors.noPasswordUser].map(({ code }) => httpStatusOf(code))).toEqual([
       503, 500,
     ]);
-    expect(errorOfText('etcdserver: lease already exists')).toBe(errors.leaseExists);
-    expect(errorOfText('no such text')).toBeNull();
+    expect(errorFromMessage('etcdserver: lease already exists')).toBe(errors.leaseExists);
+    expect(errorFromMessage('no such text')).toBeNull();
   });
 
   it("escape text as Go's encoding/json does", () => {
@@ -109,7 +109,7 @@ describe('answers in JSON', () => {
 });
 
 describe('requests in JSON', () => {
-  it('take both spellings of a name, numbers in quotes or not, enums by name or number, and null', () => {
+  it('accept both name spellings, quoted and unquoted numbers, enums by name or number, and null', () => {
     const wanted = {
       kind: 'range',
       range: { key: 'foo', range_end: 'g', limit: 5, sort_order: 'DESCEND', sort_target: 'MOD' },
@@ -135,7 +135,7 @@ describe('requests in JSON', () => {
     });
   });
 
-  it('may be empty, and have zero for what is missing', () => {
+  it('may be empty, and default missing fields to zero', () => {
     expect(requestFromJson('range', '')).toEqual({ kind: 'range', range: { key: '' } });
     expect(requestFromJson('txn', '{}')).toEqual({
       kind: 'txn',
@@ -144,7 +144,7 @@ describe('requests in JSON', () => {
     expect(requestFromJson('lease_revoke', '{}')).toEqual({ kind: 'lease_revoke', lease_revoke: { ID: 0n } });
   });
 
-  it('of a watch name what they want', () => {
+  it('decode the watch request oneof', () => {
     expect(watchRequestFromJson('{"createRequest":{"key":"YQ==","filters":["NODELETE",0]}}')).toEqual({
       kind: 'create',
       create: { key: 'a', filters: ['NODELETE', 'NOPUT'] },
@@ -152,7 +152,7 @@ describe('requests in JSON', () => {
     expect(watchRequestFromJson('{"progress_request":{}}')).toEqual({ kind: 'progress', progress: {} });
   });
 
-  const wrong: readonly (readonly [RequestKind, string, string])[] = [
+  const invalidRequests: readonly (readonly [RequestKind, string, string])[] = [
     ['range', '{"key":"!!"}', 'key: expected base64, found "!!"'],
     ['range', '{"key":"Zm8"}', 'key: expected base64, found "Zm8"'],
     ['range', '{"key":5}', 'key: expected base64, found 5'],
@@ -188,7 +188,7 @@ describe('requests in JSON', () => {
     ['put', '[]', 'message: expected an object, found an array'],
     ['put', '{"key":"YQ=="', 'JSON at character 13: expected }'],
     ['put', '{"key"}', 'JSON at character 6: expected :'],
-    ['put', '{} {}', 'JSON at character 3: something behind the value'],
+    ['put', '{} {}', 'JSON at character 3: unexpected text after the value'],
     ['put', '{"key":"\\x"}', 'an unknown escape in a string'],
     ['put', '{"key":"a\nb"}', 'a control character or'],
     ['put', '{"key":', 'JSON at character 7: unexpected end'],
@@ -196,7 +196,7 @@ describe('requests in JSON', () => {
     ['put', '{key:1}', 'JSON at character 1: expected "'],
     ['put', '{"key":nul}', 'JSON at character 7: expected a value'],
   ];
-  it.each(wrong)('that are wrong say where: %s %s', (kind, text, message) => {
+  it.each(invalidRequests)('report where they are invalid: %s %s', (kind, text, message) => {
     expect(() => requestFromJson(kind, text)).toThrow(JsonError);
     expect(() => requestFromJson(kind, text)).toThrow(message);
   });
@@ -248,14 +248,14 @@ describe('the JSON reader', () => {
     );
   });
 
-  it('is not exhausted by nesting', () => {
+  it('rejects deep nesting without overflowing the stack', () => {
     expect(() => parseJson('['.repeat(1_000_000))).toThrow(/nested deeper than/);
     expect(() => requestFromJson('txn', '{"success":[{"request_txn":'.repeat(600))).toThrow(JsonError);
   });
 });
 
 describe('base64', () => {
-  it("is Node's, both ways", () => {
+  it("encodes and decodes like Node's Buffer", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const buffer = Buffer.from(bytes);
@@ -266,7 +266,7 @@ describe('base64', () => {
     );
   });
 
-  it('skips line breaks, and refuses other letters and lengths', () => {
+  it('skips line breaks and rejects invalid characters and lengths', () => {
     expect(decodeBase64Loosely('Zm\r\n9v\n')).toBe('foo');
     for (const text of ['Zm9', 'Z', 'Zm9v=', '====', '_w==', 'Zm 9v', 'Z==='])
       expect(decodeBase64Loosely(text), text).toBeNull();

@@ -15,7 +15,10 @@ export function describeRequest(request: RequestOp): string {
   );
 }
 
-/** True if etcd's duplicate-key check may let through what ours refuses: nested txns, open-ended deletes. */
+/**
+ * True if detcd's duplicate-key check may reject a request that etcd accepts: nested txns and open-ended
+ * deletes.
+ */
 export function stricterThanEtcd(request: RequestOp): boolean {
   if (request.kind !== 'txn') return false;
   return [...request.txn.success, ...request.txn.failure].some(
@@ -66,7 +69,8 @@ export function normalEntries(wal: Uint8Array): Uint8Array[] {
   const view = new DataView(wal.buffer, wal.byteOffset, wal.byteLength);
   const found: Uint8Array[] = [];
   for (let at = 0; at + 8 <= wal.length;) {
-    // The low 56 bits are the length; a padded frame has its padding in the top byte. Zero: the preallocated rest.
+    // The low 56 bits are the length; a padded frame has its padding in the top byte. Zero: the preallocated
+    // rest.
     const length = view.getUint32(at, true);
     if (length === 0) break;
     const padding = view.getUint8(at + 7) & 7;

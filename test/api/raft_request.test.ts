@@ -18,7 +18,7 @@ const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex
 const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex');
 const text = fromText;
 
-/** As a real etcd 3.4 wrote them into its WAL, but for the id in the header, which is 300 here. */
+/** Entries recorded from a real etcd 3.4 WAL, with the header's id replaced by 300. */
 const walEntries: readonly (readonly [string, RaftRequest, RequestHeader?])[] = [
   [
     '42100881b4c4c321108bccfdf3ebbfe8f34ea2060308ac02',
@@ -113,7 +113,7 @@ describe('raft entries', () => {
     expect(decodeRaftRequest(bytes(wanted))).toEqual({ header, request });
   });
 
-  it('of every kind come back as they were', () => {
+  it('round-trip for every request kind', () => {
     const requests = Object.entries(raftFields).map(([kind, { schema }]) =>
       messageOf(schema as unknown as Schema).map(
         (body) => ({ kind, [kind]: body }) as unknown as RaftRequest,
@@ -149,7 +149,7 @@ describe('raft entries', () => {
     });
   });
 
-  it('that are v2 requests are told apart, and handed on as bytes', () => {
+  it('are recognized as v2 requests and returned as bytes', () => {
     // PUT /0/version 3.4.0, as a real etcd 3.4 wrote it.
     const put =
       '0884ccfdf3ebbfe8f3ce0112035055541a0a2f302f76657273696f6e2205332e342e3028003200380048005000580060006800' +
@@ -163,12 +163,12 @@ describe('raft entries', () => {
     expect(() => decodeRaftRequest(bytes(put))).toThrow(ProtobufError);
   });
 
-  it('that hold a v2 request give its bytes', () => {
+  it('return the bytes of a nested v2 request', () => {
     expect(readRaftEntry(bytes('12020805a2060308ac02'))).toEqual({ kind: 'v2', bytes: bytes('0805') });
     expect(() => decodeRaftRequest(bytes('12020805'))).toThrow('a v2 request');
   });
 
-  it('without a request that is known here say which fields they have', () => {
+  it('list their field numbers if the request is unknown', () => {
     const later = bytes('a2060308ac02a2570108e2ea0400');
     expect(readRaftEntry(later)).toEqual({ kind: 'unknown', header: { ID: 300 }, fields: [1396, 9900] });
     expect(readRaftEntry(bytes('a2060308ac02'))).toEqual({
@@ -179,7 +179,7 @@ describe('raft entries', () => {
     expect(() => decodeRaftRequest(later)).toThrow('no request in it, fields 1396, 9900');
   });
 
-  it('hold what clients ask for only if it goes through the log', () => {
+  it('can hold only the client requests that go through the log', () => {
     const proposable = requestKinds.filter((kind) => isRaftRequest({ kind } as unknown as ClientRequest));
     const direct = requestKinds.filter((kind) => !proposable.includes(kind));
     expect(direct.join(' ')).toBe(

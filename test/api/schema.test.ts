@@ -26,7 +26,7 @@ for (const line of lines) {
   else [...published.values()].at(-1)?.push(line.trim());
 }
 
-/** Fields that are in the tables although etcd 3.4 does not have them: they come with 3.5. */
+/** Fields that the schemas have although etcd added them only in 3.5. */
 const later = new Set([
   'etcdserverpb.AuthUserAddRequest.hashedPassword',
   'etcdserverpb.AuthUserChangePasswordRequest.hashedPassword',
@@ -45,7 +45,7 @@ function describeField({ name, number, camelName, repeated, presence, type }: Na
 
 const schemas = [...allSchemas().values()];
 
-describe('the tables', () => {
+describe('the schemas', () => {
   const known = schemas.filter((schema) => !laterMessages.test(schema.name));
 
   it.each(known.map((schema) => [schema.name, schema] as const))('%s is as in etcd', (name, schema) => {
@@ -98,7 +98,7 @@ describe('the tables', () => {
 
 describe('every message', () => {
   it.each(schemas.map((schema) => [schema.name, schema] as const))(
-    '%s comes back from the wire and from JSON as it was',
+    '%s round-trips through protobuf and JSON',
     (_name, schema) => {
       fc.assert(
         fc.property(messageOf(schema), (value) => {
@@ -125,7 +125,7 @@ describe('every message', () => {
     }
   });
 
-  it('answers damaged bytes with a ProtobufError, never with another one', () => {
+  it('throws only ProtobufError on corrupted bytes', () => {
     const schema = fc
       .constantFrom(...schemas)
       .chain((chosen) => fc.tuple(fc.constant(chosen), messageOf(chosen)));
@@ -145,7 +145,7 @@ describe('every message', () => {
     );
   });
 
-  it('is written like the pairs in the backend, which have a codec of their own', () => {
+  it("encodes KeyValue like the backend's separate codec", () => {
     fc.assert(
       fc.property(messageOf(keyValue as never), (value) => {
         const writer = new ProtobufWriter();
@@ -162,7 +162,7 @@ describe('the wire', () => {
   const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));
   const { request } = watchRpc;
 
-  it('packs repeated enums, and takes them one by one, too', () => {
+  it('packs repeated enums and also decodes them unpacked', () => {
     const create = (filters: string[]): object => ({ kind: 'create', create: { key: 'k', filters } });
     const both = create(['NOPUT', 'NODELETE']);
     expect(Buffer.from(encodeMessage(request, both as never)).toString('hex')).toBe('0a070a016b2a020001');
@@ -188,7 +188,7 @@ describe('the wire', () => {
     expect(decodeMessage(request, hex(''))).toEqual({ kind: 'none' });
   });
 
-  it('takes integers that no number holds for the nearest one that does', () => {
+  it('clamps integers to the safe integer range', () => {
     const range = rpcs.range.request;
     const max = '18ffffffffffffffff7f20808080808080808080 01'.replace(' ', '');
     expect(decodeMessage(range, hex(`0a016b${max}`))).toEqual({
@@ -242,7 +242,7 @@ describe('the wire', () => {
     expect(decodeMessage(rpcs.put.request, hex(`0a016b${unknown}`))).toEqual({ key: 'k' });
   });
 
-  it('keeps strings that are no UTF-8', () => {
+  it('preserves strings that are not valid UTF-8', () => {
     const name = fromBytes(hex('ff00c3'));
     const bytes = encodeMessage(rpcs.user_get.request, { name });
     expect(toBytes(decodeMessage(rpcs.user_get.request, bytes).name)).toEqual(hex('ff00c3'));

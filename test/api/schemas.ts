@@ -26,7 +26,7 @@ const texts = ['a', 'root', 'http://127.0.0.1:2380', '<&>"\\\n\u2028', 'größe'
 const bytes = ['\0', 'a', '\xff\xff', 'ab\x80', '0123456789', 'x'.repeat(300)] as ByteString[];
 const numbers = [1, 127, 128, 300, 2 ** 31, 2 ** 32 + 5, Number.MAX_SAFE_INTEGER];
 
-/** Values of a type, zero only where zero is not left out. */
+/** Generates values of a type, including its zero value if `zero` is true. */
 function valueOf(type: ValueType, zero: boolean, depth: number): fc.Arbitrary<unknown> {
   const or = (none: unknown, some: fc.Arbitrary<unknown>): fc.Arbitrary<unknown> =>
     zero ? fc.oneof(fc.constant(none), some) : some;

@@ -21,7 +21,7 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
 const times = (count: number, op: RequestOp): RequestOp[] => Array.from({ length: count }, () => op);
 
 describe('validation before proposing', () => {
-  it('asks for a key everywhere', () => {
+  it('requires a key in every operation and compare', () => {
     const comparing: RequestOp = {
       kind: 'txn',
       txn: {
@@ -44,7 +44,7 @@ describe('validation before proposing', () => {
       expect(validateRequest(request)).toBeNull();
   });
 
-  it('refuses a value or lease together with the wish to keep the present one', () => {
+  it('rejects a value with ignore_value and a lease with ignore_lease', () => {
     const value = fromText('v');
     expect(validateRequest(put('a', { value, ignore_value: true }))).toBe(errors.valueProvided);
     expect(validateRequest(put('a', { lease: 7n, ignore_lease: true }))).toBe(errors.leaseProvided);
@@ -53,7 +53,7 @@ describe('validation before proposing', () => {
     expect(validateRequest(txn([put('a', { value, ignore_value: true })]))).toBe(errors.valueProvided);
   });
 
-  it('refuses an operation in which nothing is chosen, and an order by nothing known', () => {
+  it('rejects an empty operation and an unknown sort target', () => {
     expect(validateRequest(txn([get('a'), noOperation]))).toBe(errors.keyNotFound);
     const sorted = (sort_order: 'NONE' | number): RequestOp => ({
       kind: 'range',
@@ -69,7 +69,7 @@ describe('validation before proposing', () => {
     expect(validateRequest(txn([], times(129, get('a'))))).toBe(errors.tooManyOps);
     expect(validateRequest(txn([txn(times(127, get('a')))]))).toBeNull();
     expect(validateRequest(txn([txn(times(128, get('a')))]))).toBe(errors.tooManyOps);
-    // Siblings do not add up: 3 + 125 twice and thrice.
+    // Siblings do not add up: each of the three nested txns counts as 3 + 125.
     expect(validateRequest(txn(times(3, txn(times(125, get('a'))))))).toBeNull();
     expect(validateRequest(txn(times(2, get('a'))), 1)).toBe(errors.tooManyOps);
   });
@@ -108,7 +108,7 @@ describe('duplicate keys', () => {
 });
 
 describe('a txn with thousands of operations', () => {
-  /** 8,000 puts and deletes in txns in txns; `more`: the very last operation. */
+  /** 8,000 puts and deletes in doubly nested txns, followed by `more`. */
   const wide = (more: RequestOp[]): RequestOp => {
     const leaves = (at: string): RequestOp[] =>
       Array.from({ length: 10 }, (_, i) => [
@@ -120,8 +120,8 @@ describe('a txn with thousands of operations', () => {
     const all = Array.from({ length: 16 }, (_, i) => inner(String(i)));
     return txn([...all, ...more]);
   };
-  // Checking each against each took seconds, in which the member did nothing else.
-  it('is checked at once', () => {
+  // A quadratic check would block the member for seconds.
+  it('is validated quickly', () => {
     expect(validateRequest(wide([]))).toBeNull();
     expect(validateRequest(wide([put('p0.0.0')]))).toBe(errors.duplicateKey);
     expect(validateRequest(wide([put('d0.0.0y')]))).toBe(errors.duplicateKey);
@@ -130,7 +130,7 @@ describe('a txn with thousands of operations', () => {
 });
 
 describe('ranges and operations of a txn', () => {
-  it('are counted over all txns in it, siblings too', () => {
+  it('are limited in total across nested and sibling txns', () => {
     const operations = txn(times(30, txn(times(90, get('a')))));
     expect(validateRequest(txn(times(3, operations)))).toBeNull();
     expect(validateRequest(txn(times(4, operations)))).toBe(errors.tooManyOps);
@@ -141,12 +141,12 @@ describe('ranges and operations of a txn', () => {
 });
 
 describe('other requests', () => {
-  it.each(peerUrls)('the peer URL %j is taken: %s', (url, taken) => {
+  it.each(peerUrls)('the peer URL %j is valid: %s', (url, taken) => {
     const request: ClientRequest = { kind: 'member_add', member_add: { peerURLs: [fromText(url)] } };
     expect(validateRequest(request)).toBe(taken ? null : errors.memberBadUrls);
   });
 
-  it('a new member needs a URL, and each of them must be good', () => {
+  it('a new member needs at least one URL, and all must be valid', () => {
     const add = (...urls: string[]): ClientRequest => ({
       kind: 'member_add',
       member_add: { peerURLs: urls.map((url) => fromText(url)) },
@@ -156,7 +156,7 @@ describe('other requests', () => {
     expect(validateRequest(add('http://h:1', 'https://h:2'))).toBeNull();
   });
 
-  it('a permission must be there, and for some key', () => {
+  it('a granted permission must be present and cover a valid range', () => {
     const grant = { name: fromText('r') };
     expect(validateRequest({ kind: 'role_grant_permission', role_grant_permission: grant })).toBe(
       errors.permissionNotGiven,
@@ -169,7 +169,7 @@ describe('other requests', () => {
     expect([granting('', ''), granting('b', 'a')]).toEqual(Array(2).fill(errors.invalidAuthManagement));
   });
 
-  it('what only the state machine can judge is let through', () => {
+  it('errors that depend on the store are left to the apply step', () => {
     for (const { request, error } of [...calls, ...rootCalls]) {
       const refused = validateRequest(request);
       if (refused !== null) expect(refused, request.kind).toBe(errors[error ?? 'timeout']);
@@ -186,7 +186,7 @@ describe('errors', () => {
     for (const name of translated) expect(errors[name].message).toMatch(/^etcdserver: \S/);
   });
 
-  it("have etcd's texts and codes", () => {
+  it("have etcd's messages and codes", () => {
     expect(errors.compacted).toEqual({
       kind: 'error',
       code: 11,
@@ -216,10 +216,10 @@ describe('errors', () => {
     });
   });
 
-  it('leave the outcome open exactly where a proposal may still commit', () => {
+  it('have an unknown outcome exactly if the request may have been applied', () => {
     const unknown = errorNames.filter((name) => outcomeOf(errors[name]) === 'unknown');
     expect(unknown).toEqual([
-      'answerTooLarge',
+      'responseTooLarge',
       'noSpace',
       'timeoutLeaderTransfer',
       'watchCanceled',

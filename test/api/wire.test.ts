@@ -74,7 +74,7 @@ describe('raft entries', () => {
     expect(decodeRaftRequest(bytes(wanted + 'a2060308ac02'))).toEqual(entry);
   });
 
-  it('keep user and auth revision, and drop an id that only a foreign member knows', () => {
+  it('keep the user and auth revision, and drop a request id above 2^53', () => {
     const header = { ID: 5, username: fromText('root'), auth_revision: 3 };
     const request: RequestOp = { kind: 'put', put: { key: foo } };
     expect(decodeRaftRequest(encodeRaftRequest({ header, request }))).toEqual({ header, request });
@@ -116,7 +116,7 @@ describe('requests on the wire', () => {
     expect(hex(encodeRequest({ kind: 'put', put: { key: foo, lease: 0n } }))).toBe('0a03666f6f');
   });
 
-  it('answer damaged bytes with a ProtobufError, never with another one', () => {
+  it('throw only ProtobufError on corrupted bytes', () => {
     const kinds = ['range', 'put', 'delete_range', 'txn'] as const;
     fc.assert(
       fc.property(requestOp(bounds), fc.nat(), fc.integer({ min: 1, max: 255 }), (request, at, flip) => {
@@ -134,7 +134,7 @@ describe('requests on the wire', () => {
     );
   });
 
-  it('keep numbers of enums that have no name, cut to 32 bits as in etcd', () => {
+  it('keep unknown enum numbers, truncated to 32 bits as in etcd', () => {
     const order = (sent: string): unknown => decodeRequest('range', bytes(sent));
     expect(order('0a01612803')).toEqual({ kind: 'range', range: { key: 'a', sort_order: 3 } });
     expect(order('0a0161288280808010')).toEqual({
@@ -147,7 +147,7 @@ describe('requests on the wire', () => {
     expect(encodeRequest(request)).toEqual(alarm);
   });
 
-  it('skip what they do not know, groups too, and put together a message that comes in parts', () => {
+  it('skip unknown fields and groups, and merge repeated occurrences of a message', () => {
     expect(decodeRequest('put', bytes('0a0161a306a30608 01a406a406'.replace(' ', '')))).toEqual({
       kind: 'put',
       put: { key: 'a' },
@@ -159,7 +159,7 @@ describe('requests on the wire', () => {
     });
   });
 
-  it('are read however deep they are nested, and applied', () => {
+  it('are decoded and applied at any nesting depth', () => {
     const { request } = decodeRaftRequest(deepTxn(30_000));
     if (request.kind !== 'txn') throw new Error(`expected a txn, found ${request.kind}`);
     expect(growthBytes(request)).toBeGreaterThan(0);
@@ -167,7 +167,7 @@ describe('requests on the wire', () => {
     const store = newStore();
     expect(applyRequest(store, request).kind).toBe('txn');
     expect(store.currentRevision).toBe(2);
-    // A client's would never get there.
+    // Validation rejects such a request from a client.
     expect(validateRequest(request)).toBe(errors.tooManyOps);
   });
 
@@ -181,7 +181,7 @@ describe('requests on the wire', () => {
 });
 
 describe('responses on the wire', () => {
-  it('decode to what was encoded, whatever a store answers', () => {
+  it('round-trip for any response of the store', () => {
     fc.assert(
       fc.property(fc.array(requestOp({ revisionMax: 8 }), { maxLength: 12 }), (requests) => {
         const store = newStore();

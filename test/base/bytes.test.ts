@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { copyBytes, fromText, sortFew, toText } from '../../core/base/bytes.ts';
 import { runs } from '../runs.ts';
 
-it('text comes back from its UTF-8, with and without letters beyond ASCII', () => {
+it('text round-trips through UTF-8, with and without non-ASCII characters', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       expect(toText(fromText(text))).toBe(text);
@@ -13,7 +13,7 @@ it('text comes back from its UTF-8, with and without letters beyond ASCII', () =
   );
 });
 
-it('exactly the asked bytes are copied, few or many', () => {
+it('copyBytes copies exactly the requested range, short or long', () => {
   const bytes = Uint8Array.from({ length: 300 }, (_, i) => i % 251);
   for (const length of [0, 1, 63, 64, 65, 200]) {
     const into = new Uint8Array(300).fill(255);
@@ -23,7 +23,7 @@ it('exactly the asked bytes are copied, few or many', () => {
   }
 });
 
-it('a short list and a long one are sorted as `sort` does it, equal elements in their order', () => {
+it('sortFew is stable and matches Array.sort on short and long lists', () => {
   const byTen = (a: number, b: number): number => Math.floor(a / 10) - Math.floor(b / 10);
   fc.assert(
     fc.property(fc.array(fc.nat(99), { maxLength: 14 }), (list) => {

@@ -35,7 +35,10 @@ function opened(): Store {
   return { disk, backend, settle };
 }
 
-/** Revisions as the key bucket has them: each put is a lock of its own; every `batch` of them are committed. */
+/**
+ * Fills the key bucket with revisions. Each put takes the lock separately, and every `batch` puts are
+ * committed.
+ */
 function filled(count: number): Store {
   const store = opened();
   const value = new Uint8Array(valueBytes).fill(7);
@@ -61,7 +64,7 @@ function countedRange(backend: Backend): number {
   return bytes;
 }
 
-/** Puts in batches through the virtual disk, a range over all keys, and a start from the file. */
+/** Measures batched puts on the virtual disk, a full range scan, and opening the file. */
 export function benchBackend(): Figure[] {
   const putSeconds = fastestSeconds(2, () => void filled(puts));
   const { backend, disk } = filled(rangeKeys);
@@ -76,7 +79,7 @@ export function benchBackend(): Figure[] {
       value: puts / putSeconds,
     },
     { name: `range over ${rangeKeys} keys`, unit: 'keys/s', value: rangeKeys / rangeSeconds },
-    { name: `range over ${rangeKeys} keys, all of it`, unit: 'ms', value: rangeSeconds * 1000 },
+    { name: `range over ${rangeKeys} keys, total time`, unit: 'ms', value: rangeSeconds * 1000 },
     { name: `opening a database of ${rangeKeys} keys`, unit: 'ms', value: openSeconds * 1000 },
     {
       name: `size of a database of ${rangeKeys} keys of ${valueBytes} bytes`,

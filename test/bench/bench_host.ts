@@ -1,6 +1,6 @@
 import type { DiskHost } from '../../sim/world/disk/disk.ts';
 
-/** A disk's host that tells nobody and keeps what completes, so that only the caller and the disk are measured. */
+/** A disk host that only queues completions, so that the benchmark measures just the caller and the disk. */
 export class BenchHost implements DiskHost {
   readonly due: number[] = [];
   nowNs(): number {

@@ -6,13 +6,13 @@ import type { EtcdOperation } from '../../sim/services/etcd/checkers/history/etc
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import type { KvOperation } from '../../sim/checkers/history/registers.ts';
 import { checkLinearizability, kvModelFor } from '../../sim/checkers/linearizability/keys.ts';
-import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { checkPacked, checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { PackedHistory } from '../../sim/services/etcd/checkers/store/packed_history.ts';
-import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
 import { checkWatches } from '../../sim/services/etcd/checkers/watches.ts';
 import { drawFrom, type HistoryShape, realHistory } from '../checkers/linearizability/histories.ts';
-import { lies } from '../checkers/linearizability/lies.ts';
+import { anomalies } from '../checkers/linearizability/anomalies.ts';
 import { recordStoreHistory } from '../checkers/store/real_store.ts';
 import { watchedHistory } from '../checkers/watch/real_watches.ts';
 import { historyOf, operationOf } from '../checkers/plain_history.ts';
@@ -22,7 +22,7 @@ import type { Figure } from './measure.ts';
 const stepsMax = 50_000_000;
 const repeats = 3;
 
-/** The fastest of a few, in ms. */
+/** Returns the best of `times` runs in milliseconds. Throws if a verdict is not `wanted`. */
 function milliseconds(once: () => string, wanted: string, times: number = repeats): number {
   let best = Infinity;
   for (let i = 0; i < times; i++) {
@@ -45,7 +45,7 @@ const histories: readonly (readonly [string, HistoryShape])[] = [
   ['10k operations, 20 clients, 1 key', shape(10_000, 1, 20, 0)],
 ];
 
-/** Registers per key, revisions, and for a lie its explanation. */
+/** Measures per-key register checks, including the explanation of a violation. */
 function benchRegisters(): Figure[] {
   const measures: Figure[] = [];
   const add = (name: string, value: number): void => {
@@ -57,22 +57,24 @@ function benchRegisters(): Figure[] {
     add(`linearizability: ${name}`, milliseconds(check(realHistory(each, drawFrom(1))), 'linearizable'));
   }
   const draw = drawFrom(1);
-  const lied = lies['staleRead']?.(realHistory(shape(30_000, 10, 20, 50), draw), draw);
-  if (lied)
+  const corrupted = anomalies['staleRead']?.(realHistory(shape(30_000, 10, 20, 50), draw), draw);
+  if (corrupted)
     add(
       'linearizability: 30k operations with a stale read, explained',
-      milliseconds(check(lied), 'violation'),
+      milliseconds(check(corrupted), 'violation'),
     );
   const small = realHistory(shape(5_000, 1, 5, 0), drawFrom(2));
-  const judge = judgeByModel(kvModelFor(small));
+  const checker = searchByModel(kvModelFor(small));
   add(
     'linearizability: 5k operations, 5 clients, 1 key, any-model search',
-    milliseconds(() => judge(small, { stepsMax }).verdict, 'linearizable'),
+    milliseconds(() => checker(small, { stepsMax }).verdict, 'linearizable'),
   );
   return measures;
 }
 
-/** Operations with revisions: the whole store's check, from columns, with the memory that it leaves behind. */
+/**
+ * Histories with revisions for the whole-store checker: name, clients, keys and unknown outcomes per 1,000.
+ */
 const revisionHistories: readonly (readonly [string, number, number, number])[] = [
   ['5 clients, 1 key', 5, 1, 0],
   ['20 clients, 10 keys', 20, 10, 0],
@@ -87,19 +89,19 @@ const usualMix = { puts: 35, gets: 45, swaps: 10, deletes: 5, rich: false };
 
 interface Packing {
   readonly packed: PackedHistory;
-  /** Processor time of writing the columns, without that of whoever hands the operations over. */
+  /** CPU time spent writing the columns, excluding generating the operations. */
   readonly ms: number;
 }
 
 /**
- * Operations that are handed over before any is packed: few enough to be in the processor's cache, as each is for a recorder that has just
- * made it. With 10,000 a third of the time went into fetching them.
+ * Operations generated per batch before packing. The batch must fit into the CPU cache, as a recorder's fresh
+ * operations do. With 10,000, cache misses take a third of the time.
  */
 const batchOperations = 500;
 
 /**
- * Packed as a recorder does, as operations return: no plain objects are left when the check begins. They are made up once and written
- * `times` times: to make them up costs more than all else.
+ * Packs a history into columns as a recorder does, leaving no plain objects. Generating it is the most
+ * expensive step, so it is generated once and packed `times` times.
  */
 function packedHistory(
   [operations, clients, keys, unknownPer1000]: readonly [number, number, number, number],
@@ -130,7 +132,7 @@ function packedHistory(
   return { packed, ms: Math.round(Math.min(...ms)) };
 }
 
-/** Processor time of this process, its collector of garbage included. */
+/** CPU time of this process, including GC. */
 function cpuMs(work: () => void): number {
   const start = process.cpuUsage();
   work();
@@ -138,8 +140,8 @@ function cpuMs(work: () => void): number {
   return (user + system) / 1000;
 }
 
-/** What must hold: half a second and less than a gigabyte. */
-const storeBars = { ms: 500, megabytes: 1000 } as const;
+/** Targets for a million operations. */
+const storeTargets = { ms: 500, megabytes: 1000 } as const;
 
 function* benchStore(): Generator<Figure> {
   for (const [name, clients, keys, unknown] of revisionHistories) {
@@ -149,12 +151,12 @@ function* benchStore(): Generator<Figure> {
       name: `store: 1M operations with revisions, ${name}`,
       unit: 'ms',
       value,
-      bar: storeBars.ms,
+      target: storeTargets.ms,
       lower: true,
     };
-    yield { name: '  writing them into columns, before that (processor time)', unit: 'ms', value: ms };
+    yield { name: '  writing them into columns beforehand (CPU time)', unit: 'ms', value: ms };
     yield { name: '  both', unit: 'ms', value: Math.round(value + ms) };
-    yield memory(storeBars.megabytes);
+    yield memory(storeTargets.megabytes);
   }
 }
 
@@ -163,9 +165,9 @@ function checkMs(packed: PackedHistory, times: number): number {
   return milliseconds(check, 'linearizable', times);
 }
 
-function memory(bar: number): Figure {
+function memory(target: number): Figure {
   const value = heldMegabytes();
-  return { name: '  memory behind the check, garbage included', unit: 'MB', value, bar, lower: true };
+  return { name: '  memory after the check, garbage included', unit: 'MB', value, target, lower: true };
 }
 
 function heldMegabytes(): number {
@@ -173,7 +175,7 @@ function heldMegabytes(): number {
   return Math.round((heapUsed + arrayBuffers) / 1e6);
 }
 
-/** The hardest of them at several lengths, checked once: how time and memory grow. */
+/** Measures how time and memory grow with the length of the hardest history. */
 function* benchStoreGrowth(): Generator<Figure> {
   for (const operations of [million / 2, million, 2 * million, 4 * million]) {
     const { packed } = packedHistory([operations, 50, 100, 50], 1);
@@ -182,11 +184,11 @@ function* benchStoreGrowth(): Generator<Figure> {
     yield { name, unit: 'ms', value };
     yield { name: '  per million', unit: 'ms', value: Math.round((value * million) / operations) };
     const megabytes = Math.round((heldMegabytes() * million) / operations);
-    yield { name: '  memory behind the check, garbage included, per million', unit: 'MB', value: megabytes };
+    yield { name: '  memory after the check, garbage included, per million', unit: 'MB', value: megabytes };
   }
 }
 
-/** From the text of a file to the verdict. */
+/** Measures parsing and checking a history file. */
 function benchReading(): Figure {
   const size = { operations: million, clients: 20, keys: 10, unknownPer1000: 0, values: 0, ...usualMix };
   const lines: string[] = [];
@@ -195,12 +197,12 @@ function benchReading(): Figure {
     lines.push(withHead.slice(withHead.indexOf('\n') + 1));
   });
   const text = lines.splice(0).join('');
-  const value = milliseconds(() => judgeRecorded(parseRecorded(text), { stepsMax }).verdict, 'linearizable');
+  const value = milliseconds(() => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict, 'linearizable');
   return {
-    name: 'store: 1M operations as JSON lines, read and judged',
+    name: 'store: 1M operations as JSON lines, parsed and checked',
     unit: 'ms',
     value,
-    bar: 3000,
+    target: 3000,
     lower: true,
   };
 }
@@ -221,7 +223,7 @@ function benchWatches(): Figure[] {
   ];
 }
 
-/** Reading and judging what Jepsen wrote of transactions on lists. */
+/** Measures parsing and checking Jepsen list-append histories. */
 export function* benchTransactions(): Generator<Figure> {
   const jar = elleJar();
   for (const writesPerKey of [50, 500]) {
@@ -231,26 +233,26 @@ export function* benchTransactions(): Generator<Figure> {
       drawFrom(7),
     );
     const text = asEdn(history);
-    const check = (): string => judgeRecorded(parseRecorded(text), { stepsMax }).verdict;
+    const check = (): string => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict;
     const value = milliseconds(check, 'linearizable');
-    const name = `transactions: 100k on lists of ${writesPerKey}, 20 clients, read and judged`;
-    yield { name, unit: 'ms', value, bar: 5000, lower: true };
+    const name = `transactions: 100k on lists of ${writesPerKey}, 20 clients, parsed and checked`;
+    yield { name, unit: 'ms', value, target: 5000, lower: true };
     if (jar === null) continue;
-    // What Java and Clojure take to start is not counted against it.
+    // Subtract the startup time of the JVM and Clojure.
     const start = elleMs(jar, asEdn(history.slice(0, 1)));
     const { verdict, ms } = elleMs(jar, text);
     yield ratio(
-      `elle-cli's time${verdict === 'true' ? '' : `, which said "${verdict}"`}`,
+      `elle-cli's time${verdict === 'true' ? '' : `, with verdict "${verdict}"`}`,
       value,
       ms - start.ms,
     );
   }
 }
 
-// --- beside other checkers
+// --- comparison with other checkers
 
 function skip(peer: string, why: string): null {
-  process.stdout.write(`SKIPPED   beside ${peer}: ${why}\n`);
+  process.stdout.write(`SKIPPED   comparison with ${peer}: ${why}\n`);
   return null;
 }
 
@@ -260,19 +262,19 @@ function ratio(of: string, ours: number, theirs: number): Figure {
     name: `  of ${of}`,
     unit: 'x',
     value: Math.round((ours / theirs) * 100) / 100,
-    bar: 1,
+    target: 1,
     lower: true,
   };
 }
 
 function elleJar(): string | null {
   const jar = process.env['DETCD_ELLE_JAR'] ?? '';
-  if (jar === '') return skip('elle-cli', 'DETCD_ELLE_JAR does not name its standalone jar');
-  if (!existsSync(jar)) return skip('elle-cli', `DETCD_ELLE_JAR names ${jar}, which is not there`);
+  if (jar === '') return skip('elle-cli', 'set DETCD_ELLE_JAR to its standalone jar');
+  if (!existsSync(jar)) return skip('elle-cli', `DETCD_ELLE_JAR is ${jar}, which does not exist`);
   return spawnSync('java', ['-version']).status === 0 ? jar : skip('elle-cli', 'Java is not installed');
 }
 
-/** It judges by strict serializability unless told, and prints the file's name and its verdict. */
+/** Runs elle-cli, which checks strict serializability by default and prints the file name and verdict. */
 function elleMs(jar: string, text: string): { readonly verdict: string; readonly ms: number } {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
   try {
@@ -297,15 +299,18 @@ const compared: readonly (readonly [string, HistoryShape])[] = [
   ['10k operations, 20 clients, 1 key', { ...shape(10_000, 1, 20, 0), deletes: 0, revisions: false }],
   ['10k operations, 50 clients, 1 key', { ...shape(10_000, 1, 50, 0), deletes: 0, revisions: false }],
   [
-    '10k operations, 50 clients, 1 key, 20 values that come again',
+    '10k operations, 50 clients, 1 key, 20 repeating values',
     { ...shape(10_000, 1, 50, 0), values: 20, deletes: 0, revisions: false },
   ],
 ];
 
-/** Enough for the compiler of JavaScript to have done its work. */
+/** Enough repeats for the JIT to warm up. */
 const peerRepeats = 10;
 
-/** Both judge the same operations, one after the other: what else the machine does touches both. Porcupine gives up after 5 s. */
+/**
+ * Compares with Porcupine on the same histories, back to back, so that machine load affects both. Porcupine
+ * times out after 5 s.
+ */
 export function* benchPorcupine(): Generator<Figure> {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
   try {
@@ -338,7 +343,7 @@ export function* benchPorcupine(): Generator<Figure> {
   }
 }
 
-/** As test/bench/peer/main.go reads it. */
+/** Formats an operation for test/bench/peer/main.go. */
 function peerLine({ input, outcome, process: client, callSequence, returnSequence }: KvOperation): string {
   const number = (value: string | null): number => (value === null ? -1 : Number(value.slice(1)));
   const output = outcome.status === 'ok' ? outcome.output : null;
@@ -352,7 +357,10 @@ function peerLine({ input, outcome, process: client, callSequence, returnSequenc
   return [...times, 2, number(input.expected.value), number(input.value), succeeded].join(' ');
 }
 
-/** Times are of whole checks; the fastest of three. Some take seconds: each figure is told when it is there. */
+/**
+ * Times are for whole checks, best of three. Some take seconds, so each result is yielded as soon as it is
+ * ready.
+ */
 export function* benchCheckers(): Generator<Figure> {
   yield* benchRegisters();
   yield* benchPorcupine();

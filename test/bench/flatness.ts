@@ -5,14 +5,17 @@ import { cpuSecondsOf, type Figure } from './measure.ts';
 
 type MakeCluster = (members: number, clients: number, seed: string) => Cluster;
 
-/** More than this many times the cost of the small one is not flat: more state is more cache misses, and no more than that. */
+/** The largest cost ratio that counts as flat. It allows for the extra cache misses of a larger state. */
 const ratioMax = 1.5;
 const minuteMs = 60_000;
 
-/** The load of all benchmarks: only single keys, so that a figure can be compared with one of before. */
+/**
+ * The workload of all benchmarks. It uses only single-key operations, to keep results comparable between
+ * versions.
+ */
 export const benchRegisters: RegistersOptions = { ...mixedRegisters, anyCallsPer100: 0 };
 
-/** Processor time per trace event, in µs, while the world goes on for so long. */
+/** Runs for `virtualMs` and returns the CPU time per trace event in µs. */
 function eventMicros(cluster: Cluster, virtualMs: number): number {
   const { scheduler, trace } = cluster.world;
   const before = trace.length;
@@ -26,7 +29,9 @@ function started(cluster: Cluster, pauseMeanMs: number): Cluster {
   return cluster;
 }
 
-/** Under load, after the start: that every member learns of every other is work of its own. */
+/**
+ * Compares cluster sizes under load. Startup is excluded, because its cost grows with the number of members.
+ */
 function overMembers(make: MakeCluster): Figure[] {
   const settleMs = 5000;
   const measuredMs = 2000;
@@ -43,11 +48,11 @@ function overMembers(make: MakeCluster): Figure[] {
   return [
     { name: 'cost of a trace event under load, 3 members', unit: 'µs of CPU', value: few },
     { name: 'cost of a trace event under load, 51 members', unit: 'µs of CPU', value: many },
-    { name: '51 members to 3', unit: 'times the cost', value: many / few, bar: ratioMax, lower: true },
+    { name: '51 members to 3', unit: 'times the cost', value: many / few, target: ratioMax, lower: true },
   ];
 }
 
-/** Two minutes of one run an hour apart, under ten operations a second. */
+/** Compares two periods of one run, an hour apart, at ten operations per second. */
 function overMinutes(make: MakeCluster): Figure[] {
   const cluster = started(make(5, 5, 'objects'), 495);
   cluster.run(minuteMs * nsPerMs);
@@ -58,7 +63,7 @@ function overMinutes(make: MakeCluster): Figure[] {
   return [
     { name: 'cost of a trace event in the first minutes', unit: 'µs of CPU', value: early },
     { name: 'cost of a trace event after an hour', unit: 'µs of CPU', value: late },
-    { name: 'an hour to a minute', unit: 'times the cost', value: late / early, bar: ratioMax, lower: true },
+    { name: 'an hour to a minute', unit: 'times the cost', value: late / early, target: ratioMax, lower: true },
   ];
 }
 

@@ -17,7 +17,7 @@ import { benchWatch } from './watch.ts';
 
 type Benches = Readonly<Record<string, () => Iterable<Figure> | Promise<Iterable<Figure>>>>;
 
-const rooms: Benches = {
+const suites: Benches = {
   sim: benchSim,
   raft: benchRaft,
   wal: benchWal,
@@ -30,19 +30,19 @@ const rooms: Benches = {
   sizes: benchSizes,
 };
 
-/** Two parts of `checkers` can be asked for alone. */
-const benches: Benches = { ...rooms, porcupine: benchPorcupine, elle: benchTransactions };
+/** Two parts of `checkers` can also be run on their own. */
+const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
 
-const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-bars]
+const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-targets]
 
-Prints the figures and writes them as JSON (default runs/bench.json). With --require-bars a figure that misses its bar fails.`;
+Prints the figures and writes them as JSON (default runs/bench.json). With --require-targets the command fails if a figure misses its target.`;
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       out: { type: 'string', default: 'runs/bench.json' },
-      'require-bars': { type: 'boolean' },
+      'require-targets': { type: 'boolean' },
       help: { type: 'boolean' },
     },
   });
@@ -53,11 +53,11 @@ async function main(): Promise<number> {
     );
     return unknown.length > 0 ? 2 : 0;
   }
-  const chosen = positionals.length > 0 ? positionals : Object.keys(rooms);
-  const figures: (Figure & { readonly room: string })[] = [];
-  for (const room of chosen) {
-    for (const found of (await benches[room]?.()) ?? []) {
-      const figure = { room, ...found };
+  const chosen = positionals.length > 0 ? positionals : Object.keys(suites);
+  const figures: (Figure & { readonly suite: string })[] = [];
+  for (const suite of chosen) {
+    for (const found of (await benches[suite]?.()) ?? []) {
+      const figure = { suite, ...found };
       figures.push(figure);
       process.stdout.write(`${line(figure)}\n`);
     }
@@ -67,17 +67,17 @@ async function main(): Promise<number> {
   writeFileSync(values.out, `${JSON.stringify({ detcd: version, machine, figures }, null, 2)}\n`);
   process.stdout.write(`written to ${values.out}\n`);
   const missed = figures.filter((figure) => !isMet(figure));
-  if (missed.length > 0) process.stdout.write(`bars missed: ${missed.map(({ name }) => name).join('; ')}\n`);
-  return values['require-bars'] === true && missed.length > 0 ? 1 : 0;
+  if (missed.length > 0) process.stdout.write(`targets missed: ${missed.map(({ name }) => name).join('; ')}\n`);
+  return values['require-targets'] === true && missed.length > 0 ? 1 : 0;
 }
 
-function line(figure: Figure & { readonly room: string }): string {
-  const { room, name, unit, value, bar, lower = false } = figure;
+function line(figure: Figure & { readonly suite: string }): string {
+  const { suite, name, unit, value, target, lower = false } = figure;
   const digits = value >= 100 ? 0 : value >= 1 ? 1 : 3;
   const text = value.toFixed(digits).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
-  const told = `${lower ? 'at most' : 'bar'} ${bar}: ${isMet(figure) ? 'met' : 'MISSED'}`;
-  const mark = bar === undefined ? '' : `  (${told})`;
-  return `${room.padEnd(9)} ${name.padEnd(72)} ${text.padStart(14)} ${unit}${mark}`;
+  const status = `${lower ? 'at most' : 'at least'} ${target}: ${isMet(figure) ? 'met' : 'MISSED'}`;
+  const mark = target === undefined ? '' : `  (${status})`;
+  return `${suite.padEnd(9)} ${name.padEnd(72)} ${text.padStart(14)} ${unit}${mark}`;
 }
 
 process.exitCode = await main();

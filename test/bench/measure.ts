@@ -1,18 +1,18 @@
-/** One line of the benchmark. `bar` is what it must at least (or, if `lower`, at most) reach. */
+/** One benchmark result. `target` is its minimum, or its maximum if `lower` is true. */
 export interface Figure {
   readonly name: string;
   readonly unit: string;
   readonly value: number;
-  readonly bar?: number;
+  readonly target?: number;
   readonly lower?: boolean;
 }
 
-/** Whether the figure is as good as its bar, if it has one. */
-export function isMet({ value, bar, lower = false }: Figure): boolean {
-  return bar === undefined || (lower ? value <= bar : value >= bar);
+/** Whether the result meets its target, if it has one. */
+export function isMet({ value, target, lower = false }: Figure): boolean {
+  return target === undefined || (lower ? value <= target : value >= target);
 }
 
-/** Runs `work` `times` times after one warm-up and returns the seconds of the fastest: the one least disturbed by others. */
+/** Runs `work` `times` times after one warm-up and returns the fastest wall time in seconds. */
 export function fastestSeconds(times: number, work: () => void): number {
   work();
   let fastest = Infinity;
@@ -24,7 +24,7 @@ export function fastestSeconds(times: number, work: () => void): number {
   return fastest;
 }
 
-/** Processor time of this process, the collector of garbage and the compiler included: others on the machine only blur it. */
+/** CPU time of this process, including GC and JIT. Other processes affect it less than wall time. */
 export function cpuSecondsOf(work: () => void): number {
   const start = process.cpuUsage();
   work();
@@ -32,7 +32,7 @@ export function cpuSecondsOf(work: () => void): number {
   return (user + system) / 1e6;
 }
 
-/** The least processor time of `times` runs of `work`, after one warm-up. */
+/** The lowest CPU time of `times` runs of `work`, after one warm-up. */
 export function leastCpuSeconds(times: number, work: () => void): number {
   work();
   let least = Infinity;

@@ -2,7 +2,7 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import { type BytesOnDemand, bytesOf, type Disk, type Token } from '../../core/ports.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 
-/** Files in memory whose syncs complete when `settle` is called: no disk's speed gets into the figures. */
+/** An in-memory disk whose syncs complete on `settle`, which keeps disk speed out of the results. */
 export class MemoryDisk implements Disk {
   private readonly files = new Map<string, { bytes: Uint8Array; size: number }>();
   private done: Token[] = [];

@@ -73,7 +73,7 @@ class Bench {
     this.disk.settle(this.backend);
   }
 
-  /** Seconds that the store takes; the backend has read its file before. */
+  /** Returns the seconds to open the store, excluding reading the backend file. */
   reopen(): number {
     this.save();
     this.backend = this.open();
@@ -135,7 +135,7 @@ function heapBytes(): number {
 function benchMany(): Figure[] {
   const bench = new Bench();
   putMany(bench);
-  // An empty one, so that the keys of the old are not counted.
+  // Swap in an empty store, so that the old store's keys are not counted.
   bench.store = new Bench().store;
   const before = heapBytes();
   const restored = bench.reopen();

@@ -15,7 +15,7 @@ const payload = new Uint8Array(64);
 const keptEntries = 1000;
 const compactEvery = 4096;
 
-/** Nodes with their logs in memory and a network that loses nothing: what is measured is raft alone. */
+/** Raft nodes with in-memory logs and a lossless network, to measure Raft alone. */
 class Cluster {
   readonly nodes: RawNode[] = [];
   private readonly storages: MemoryStorage[] = [];
@@ -39,14 +39,14 @@ class Cluster {
     }
     this.leader().campaign();
     this.settle();
-    assert(this.leader().role === 'leader', 'the campaign is won');
+    assert(this.leader().role === 'leader', 'node 1 must win the election');
   }
 
   leader(): RawNode {
     return this.nodes[0] as RawNode;
   }
 
-  /** Writes, sends and applies until nobody has anything to do. */
+  /** Writes, sends and applies until all nodes are idle. */
   settle(): void {
     let isBusy = true;
     while (isBusy) {

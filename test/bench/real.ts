@@ -1,4 +1,7 @@
-/** `npm run bench:real`: the same client asks a real etcd 3.4 and `detcd serve` in turn; what one takes is told as a part of the other. */
+/**
+ * `npm run bench:real`: runs the same client against a real etcd 3.4 and `detcd serve` in turn, and reports
+ * the ratios.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
@@ -32,12 +35,12 @@ const loads: readonly Load[] = [
 ];
 const keys = 10_000;
 const smallValue = fromText('x'.repeat(100));
-/** Of large values in one run: all stay in the database, which has a quota. */
+/** Maximum large values per run. They all stay in the database, which has a quota. */
 const largeValuesMax = 50;
 const warmUpMs = 10_000;
 
-/** A server in a process of its own, on a directory of its own on the disk. */
-class Contestant {
+/** A server under test, with its own process and data directory. */
+class BenchServer {
   readonly name: string;
   readonly client: Client;
   private readonly child: ChildProcess;
@@ -50,7 +53,7 @@ class Contestant {
     this.client = new Client(address, credentials.createInsecure());
   }
 
-  static async start(name: string, command: readonly string[]): Promise<Contestant> {
+  static async start(name: string, command: readonly string[]): Promise<BenchServer> {
     const directory = mkdtempSync(join(tmpdir(), 'detcd-bench-'));
     const [url, peer] = [`127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
     const flags = [
@@ -64,10 +67,10 @@ class Contestant {
     ];
     const [program = '', ...args] = command;
     const child = spawn(program, [...args, ...flags], { stdio: 'ignore' });
-    const made = new Contestant(name, child, directory, url);
+    const made = new BenchServer(name, child, directory, url);
     for (let tries = 0; tries < 300; tries++) {
       const health = await fetch(`http://${url}/health`).then(
-        (answer) => answer.text(),
+        (response) => response.text(),
         () => '',
       );
       if (health.includes('"true"')) return made;
@@ -77,7 +80,7 @@ class Contestant {
     throw new Error(`${name} did not start`);
   }
 
-  ask({ method, value = smallValue }: Load, key: number): Promise<void> {
+  send({ method, value = smallValue }: Load, key: number): Promise<void> {
     const name = fromText(`key/${String(key).padStart(8, '0')}`);
     const { client } = this;
     return new Promise((resolve, reject) => {
@@ -99,14 +102,14 @@ class Contestant {
     let next = 0;
     const work = async (): Promise<void> => {
       for (let at = performance.now(); at - begun < ms && next < callsMax;) {
-        await this.ask(load, next++ % keys);
+        await this.send(load, next++ % keys);
         const now = performance.now();
         latencies.push(now - at);
         at = now;
       }
     };
     await Promise.all(Array.from({ length: load.clients }, work));
-    return figuresOf(latencies, performance.now() - begun);
+    return metricsOf(latencies, performance.now() - begun);
   }
 
   async end(): Promise<void> {
@@ -120,15 +123,15 @@ class Contestant {
   }
 }
 
-function figuresOf(latencies: number[], ms: number): Figures {
+function metricsOf(latencies: number[], ms: number): Figures {
   const sorted = latencies.toSorted((a, b) => a - b);
   const at = (part: number): number =>
     sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? 0;
   return { perSecond: (sorted.length / ms) * 1000, p50Ms: at(0.5), p99Ms: at(0.99) };
 }
 
-/** Of several runs the middle one, figure by figure. */
-function middle(runs: readonly Figures[]): Figures {
+/** The median of each figure over several runs. */
+function median(runs: readonly Figures[]): Figures {
   const of = (figure: keyof Figures): number =>
     runs.map((run) => run[figure]).toSorted((a, b) => a - b)[Math.floor(runs.length / 2)] ?? 0;
   return { perSecond: of('perSecond'), p50Ms: of('p50Ms'), p99Ms: of('p99Ms') };
@@ -136,8 +139,7 @@ function middle(runs: readonly Figures[]): Figures {
 
 const usage = `usage: npm run bench:real -- [--seconds N] [--rounds N]
 
-Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd serve\`, both alone in their cluster, on the same disk, asked by the
-same client, in turn, after 10 s of load. Prints the middle run of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
+Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd serve\`, each a single-member cluster, on the same disk, with the same client, in turn, after 10 s of load. Prints the median of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -151,8 +153,8 @@ async function main(): Promise<void> {
     process.stdout.write(`${usage}\n`);
     return;
   }
-  const etcd = await Contestant.start('etcd', ['etcd']);
-  const detcd = await Contestant.start('detcd', [
+  const etcd = await BenchServer.start('etcd', ['etcd']);
+  const detcd = await BenchServer.start('detcd', [
     process.execPath,
     join(process.cwd(), 'bin/detcd.mjs'),
     'serve',
@@ -169,20 +171,20 @@ async function main(): Promise<void> {
 
 async function compare(
   load: Load,
-  etcd: Contestant,
-  detcd: Contestant,
+  etcd: BenchServer,
+  detcd: BenchServer,
   ms: number,
   rounds: number,
 ): Promise<void> {
-  const found = new Map<Contestant, Figures[]>([
+  const found = new Map<BenchServer, Figures[]>([
     [etcd, []],
     [detcd, []],
   ]);
-  for (const contestant of found.keys()) await contestant.run(load, ms / 3);
+  for (const server of found.keys()) await server.run(load, ms / 3);
   for (let round = 0; round < rounds; round++) {
-    for (const [contestant, figures] of found) figures.push(await contestant.run(load, ms));
+    for (const [server, figures] of found) figures.push(await server.run(load, ms));
   }
-  const [theirs, ours] = [middle(found.get(etcd) ?? []), middle(found.get(detcd) ?? [])];
+  const [theirs, ours] = [median(found.get(etcd) ?? []), median(found.get(detcd) ?? [])];
   const line = (name: string, { perSecond, p50Ms, p99Ms }: Figures): string =>
     `  ${name.padEnd(6)} ${perSecond.toFixed(0).padStart(7)} /s   p50 ${p50Ms.toFixed(2)} ms   p99 ${p99Ms.toFixed(2)} ms`;
   const ratio = (a: number, b: number): string => (a / b).toFixed(2);

@@ -5,13 +5,16 @@ import { cpuSecondsOf, type Figure } from './measure.ts';
 
 const seeks = 50;
 
-/** Seeks all over a run, with time to refill between two. The slowest is one in which the collector goes through all worlds. */
+/**
+ * Seeks to points across a run, refilling the timeline in between. The slowest seek is one that triggers a
+ * full GC.
+ */
 export function benchSeeking(scenario: EtcdScenario): Figure[] {
   const timeline = new Timeline({ scenario, seed: '1' }, { clock: () => performance.now() });
   while (timeline.refill());
   const megabytes = (process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers) / 1e6;
   const found = Array.from({ length: seeks }, (_, i) => {
-    // Far from each other, and every part of the run once: 21 and 50 have no common divisor.
+    // Visit every part of the run once, in scattered order: 21 and 50 are coprime.
     const atMs = (((i * 21) % seeks) + 0.5) * (scenario.durationMs / seeks);
     const ms = 1000 * cpuSecondsOf(() => void timeline.seek(atMs * nsPerMs));
     while (timeline.refill());
@@ -23,7 +26,7 @@ export function benchSeeking(scenario: EtcdScenario): Figure[] {
       name: `${name}, the slowest of ${seeks}`,
       unit: 'CPU ms',
       value: found.at(-1) ?? 0,
-      bar: 100,
+      target: 100,
       lower: true,
     },
     { name: `${name}, the median`, unit: 'CPU ms', value: found[seeks >> 1] ?? 0 },

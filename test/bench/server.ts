@@ -11,19 +11,19 @@ import { MemoryDisk } from './memory_disk.ts';
 
 const operations = 20_000;
 const keyCount = 1000;
-/** Requests that are open at a time, as of so many clients. */
+/** The number of concurrent requests. */
 const inFlight = 64;
 const value = fromText('v'.repeat(100));
 const keys: ByteString[] = Array.from({ length: keyCount }, (_, i) => fromText(`key/${i}`));
 const keyAt = (i: number): ByteString => keys[i % keyCount] as ByteString;
 
-/** A member alone, on a disk in memory whose syncs are done as soon as it has nothing else to do: admission, log, apply, answer. */
-class LoneMember {
+/** A single member on an in-memory disk whose syncs complete as soon as the member is idle. */
+class BenchMember {
   private nowNs = 0;
   private readonly disk = new MemoryDisk();
   private readonly member: Member;
   private timers: { token: Token; atNs: number }[] = [];
-  private answered = 0;
+  private responded = 0;
   private issued = 0;
   private refused: ClientResponse | null = null;
 
@@ -41,9 +41,9 @@ class LoneMember {
         sendWatch: () => undefined,
         closeWatch: () => undefined,
         callPeer: () => undefined,
-        answerPeer: () => undefined,
+        respondToPeer: () => undefined,
         respond: (_request: RequestId, response) => {
-          this.answered++;
+          this.responded++;
           if (response.kind === 'error') this.refused = response;
         },
       },
@@ -75,14 +75,14 @@ class LoneMember {
     this.disk.complete((token) => this.member.onDisk(token, null));
   }
 
-  /** Asks all of it, `inFlight` at a time; a tick passes now and then, so that the backend commits. */
+  /** Sends `count` requests, `inFlight` at a time. Occasional ticks let the backend commit. */
   run(count: number, requestAt: (i: number) => ClientRequest): void {
     for (let i = 0; i < count; i += inFlight) {
-      const end = this.answered + Math.min(inFlight, count - i);
+      const end = this.responded + Math.min(inFlight, count - i);
       for (let j = i; j < Math.min(i + inFlight, count); j++) {
         this.member.onRequest(requestId(++this.issued), requestAt(j));
       }
-      while (this.answered < end) this.disk.complete((token) => this.member.onDisk(token, null));
+      while (this.responded < end) this.disk.complete((token) => this.member.onDisk(token, null));
       if (i % (inFlight * 16) === 0) this.passTime();
     }
     if (this.refused !== null) throw new Error(`refused: ${JSON.stringify(this.refused)}`);
@@ -106,9 +106,9 @@ const requests: Readonly<Record<string, (i: number) => ClientRequest>> = {
   }),
 };
 
-/** One member without network: everything from a client's request to its answer, but gRPC and the disk's own time. */
+/** Measures one member from request to response, excluding gRPC, the network and disk latency. */
 export function benchServer(): readonly Figure[] {
-  const member = new LoneMember();
+  const member = new BenchMember();
   return Object.entries(requests).map(([what, requestAt]) => {
     const seconds = fastestSeconds(3, () => member.run(operations, requestAt));
     return { name: `one member, ${what}`, unit: 'requests/s', value: operations / seconds };

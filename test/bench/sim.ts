@@ -15,14 +15,17 @@ import { openCluster } from '../etcd/open_cluster.ts';
 
 const members = 5;
 const repeats = 4;
-/** "Per core": divided by processor time, which other programs on the machine disturb least. */
+/** Rates are per second of CPU time, which other programs on the machine affect least. */
 const perSecond = 'per CPU s';
 
-/** A cluster without its liveness checks. A quarter of all seeds pass messages as bytes: this picks one that fits `wire`. */
+/**
+ * A cluster without liveness checks. A quarter of all seeds serialize messages, and this picks a seed that
+ * matches `wire`.
+ */
 export function benchCluster(count: number, clients: number, seed: string, wire = false): Cluster {
   for (let attempt = 0; ; attempt++) {
     const { cluster } = openCluster({ seed: `${seed}/${attempt}`, members: count, clients });
-    cluster.duties = { nextNs: Infinity, look: () => undefined };
+    cluster.liveness = { nextNs: Infinity, check: () => undefined };
     if (cluster.world.wireMode === wire) return cluster;
   }
 }
@@ -30,15 +33,15 @@ export function benchCluster(count: number, clients: number, seed: string, wire 
 function idle(): Figure[] {
   const virtualSeconds = 600;
   return [
-    { seed: 'objects', wire: false, bar: { bar: 5000 } },
-    { seed: 'idle', wire: true, bar: {} },
-  ].map(({ seed, wire, bar }) => {
+    { seed: 'objects', wire: false, goal: { target: 5000 } },
+    { seed: 'idle', wire: true, goal: {} },
+  ].map(({ seed, wire, goal }) => {
     const seconds = leastCpuSeconds(repeats, () => {
       const world = benchCluster(members, 1, seed, wire);
       world.run(virtualSeconds * 1000 * nsPerMs);
     });
     const name = `idle five-member cluster${wire ? ', messages as bytes' : ''}`;
-    return { name, unit: `simulated s ${perSecond}`, value: virtualSeconds / seconds, ...bar };
+    return { name, unit: `simulated s ${perSecond}`, value: virtualSeconds / seconds, ...goal };
   });
 }
 
@@ -62,7 +65,7 @@ function loaded(): Figure[] {
       name: 'five members under load, trace and invariants on',
       unit: `trace events ${perSecond}`,
       value: traceEvents / seconds,
-      bar: 500_000,
+      target: 500_000,
     },
     { name: 'the same', unit: `scheduler events ${perSecond}`, value: schedulerEvents / seconds },
     { name: 'the same', unit: `simulated s ${perSecond}`, value: virtualSeconds / seconds },
@@ -70,7 +73,7 @@ function loaded(): Figure[] {
   ];
 }
 
-/** Five clients that pause this long on average and wait 5 ms for an answer. */
+/** Five clients that pause this long on average. A response takes about 5 ms. */
 function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload: Workload } {
   return {
     name: 'bench',
@@ -86,13 +89,16 @@ function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload:
 
 /** About 50 operations a second. */
 const calm = withoutFaults(95);
-/** About 20. */
+/** About 20 operations a second. */
 const calmer = withoutFaults(245);
 
-/** As many seeds as make every fourth one pass its messages as bytes, as in a swarm. */
+/** One of these four seeds serializes its messages, the same share as in a swarm. */
 const calmSeeds = ['1', '2', '3', '4'];
 
-/** A calm cluster alone, then whole runs of it: boot, load, the end's agreement, all checkers, the digest. */
+/**
+ * Measures a fault-free cluster alone, then complete runs: boot, workload, convergence, all checkers and the
+ * digest.
+ */
 function calmRuns(): Figure[] {
   const virtualSeconds = calm.durationMs / 1000;
   const under = leastCpuSeconds(repeats, () => {
@@ -107,13 +113,13 @@ function calmRuns(): Figure[] {
       name: `five members under ${often.operationsPerSecond} client operations/s`,
       unit: `simulated s ${perSecond}`,
       value: virtualSeconds / under,
-      bar: 200,
+      target: 200,
     },
     {
-      name: 'whole runs of 60 s of that, judged',
+      name: 'whole runs of 60 s of that, checked',
       unit: `seeds ${perSecond}`,
       value: often.seedsPerSecond,
-      bar: 5,
+      target: 5,
     },
     {
       name: `the same under ${seldom.operationsPerSecond} client operations/s`,
@@ -141,7 +147,10 @@ function wholeRuns(scenario: EtcdScenario): {
   };
 }
 
-/** The whole catalogue as a swarm runs it, with the members, the load and the faults of each story; the compiler has seen all before. */
+/**
+ * Runs the whole catalogue as a swarm does, with each scenario's members, load and faults, after a JIT
+ * warm-up.
+ */
 function swarm(): Figure[] {
   let virtualMs = 0;
   const runAll = (seed: string): void => {
@@ -152,27 +161,30 @@ function swarm(): Figure[] {
   const seconds = cpuSecondsOf(() => ['2', '3', '4'].forEach(runAll));
   return [
     {
-      name: `whole runs of all ${catalogue.length} scenarios, judged, as sixty-second seeds`,
+      name: `whole runs of all ${catalogue.length} scenarios, checked, as sixty-second seeds`,
       unit: `seeds ${perSecond}`,
       value: virtualMs / 60_000 / seconds,
     },
   ];
 }
 
-/** The process' memory at its highest during ten minutes of that. First of all, so that nothing else's garbage is in it. */
+/**
+ * Peak process memory during ten simulated minutes. It runs first, so that it includes no other benchmark's
+ * garbage.
+ */
 function memory(): Figure[] {
   let bytes = 0;
-  const look = (): void => {
+  const sample = (): void => {
     bytes = Math.max(bytes, process.memoryUsage.rss());
   };
-  const file = runScenario({ scenario: calm, seed: '1', durationMs: 600_000 }, look);
-  look();
+  const file = runScenario({ scenario: calm, seed: '1', durationMs: 600_000 }, sample);
+  sample();
   return [
     {
       name: `ten minutes of that, ${(file.trace.length / 1e6).toFixed(1)} million trace events, resident memory`,
       unit: 'MB',
       value: bytes / 1e6,
-      bar: 500,
+      target: 500,
       lower: true,
     },
   ];
@@ -191,17 +203,17 @@ function traceFile(): Figure[] {
   ];
 }
 
-/** Everything that can happen to three members of raft. */
+/** Measures exhaustive exploration of three Raft nodes. */
 function explored(): Figure[] {
   const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };
   let actions = 0;
   const seconds = leastCpuSeconds(repeats, () => {
-    const found = explore({ members: 3, depth: 12, bounds, statesMax: Infinity, goOn: () => true });
-    if (found.states !== 24_768) throw new Error(`explored ${found.states} states in place of 24,768`);
+    const found = explore({ members: 3, depth: 12, bounds, statesMax: Infinity, shouldContinue: () => true });
+    if (found.states !== 24_768) throw new Error(`explored ${found.states} states instead of 24,768`);
     actions = found.transitions;
   });
   return [
-    { name: 'explore, three members', unit: `actions ${perSecond}`, value: actions / seconds, bar: 100_000 },
+    { name: 'explore, three members', unit: `actions ${perSecond}`, value: actions / seconds, target: 100_000 },
   ];
 }
 

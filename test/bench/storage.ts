@@ -7,10 +7,10 @@ import { SingleMember } from '../server/single_member.ts';
 import type { Figure } from './measure.ts';
 
 const recoverEntries = 100_000;
-/** Requests that are under way together. */
+/** The number of concurrent requests. */
 const batch = 100;
 const sizePuts = 40_000;
-/** As many as etcd takes into one txn, unless told otherwise. */
+/** etcd's default limit on operations per txn. */
 const putsPerTxn = 128;
 const value = 'v'.repeat(128);
 
@@ -18,7 +18,7 @@ function put(i: number): RequestOp {
   return { kind: 'put', put: { key: fromText(`key/${i % 10_000}`), value: fromText(value) } };
 }
 
-/** Gives the member so many requests, and its backend a commit now and then, as 100 ms of a busy member's life would. */
+/** Sends `count` requests to a member and commits its backend every `commitEvery` requests. */
 function filled(count: number, request: (i: number) => ClientRequest, commitEvery: number): SingleMember {
   // No snapshot: the log is read from its first entry on.
   const single = new SingleMember(1, [], { config: { snapshotCount: Infinity } });
@@ -35,7 +35,7 @@ function filled(count: number, request: (i: number) => ClientRequest, commitEver
   return single;
 }
 
-/** Milliseconds from a start on the disk to the moment when every entry is applied. */
+/** Milliseconds from a restart until every entry is applied. */
 function startMs(single: SingleMember, applied: number): number {
   const started = performance.now();
   single.restart('keep');
@@ -58,12 +58,12 @@ function benchStart(): Figure[] {
   ];
 }
 
-/** The puts of one txn, each of another key: a txn may not put one twice. */
+/** The puts of one txn. Their keys differ, because a txn may not put a key twice. */
 function putsOf(txn: number): RequestOp[] {
   return Array.from({ length: putsPerTxn }, (_, i) => put(txn * putsPerTxn + i));
 }
 
-/** Bytes of etcd's database after the same puts; null without etcd, which is then said. */
+/** The size of a real etcd's database after the same puts, or null if etcd is not installed. */
 async function bytesOfEtcd(txns: number): Promise<number | null> {
   const { hasEtcd, withEtcd } = await import('../etcd_process.ts');
   if (!hasEtcd) return null;
@@ -87,7 +87,7 @@ async function benchSize(): Promise<Figure[]> {
   const txns = Math.floor(sizePuts / putsPerTxn);
   const theirs = await bytesOfEtcd(txns);
   if (theirs === null) return [];
-  // Its batches end at 10,000 operations here.
+  // detcd's batches end at 10,000 operations.
   const single = filled(
     txns,
     (txn) => ({ kind: 'txn', txn: { compare: [], success: putsOf(txn), failure: [] } }),
@@ -101,7 +101,7 @@ async function benchSize(): Promise<Figure[]> {
   ];
 }
 
-/** Storage as the whole member has it: its start, and the size of its database beside a real etcd's. */
+/** Measures a member's startup time, and its database size relative to a real etcd's. */
 export async function benchStorage(): Promise<Figure[]> {
   return [...benchStart(), ...(await benchSize())];
 }

@@ -13,7 +13,7 @@ const distinctPuts = 100_000;
 const value = fromText('v'.repeat(100));
 const keys = Array.from({ length: watcherCount }, (_, i) => fromText(`key/${String(i).padStart(6, '0')}`));
 
-/** A history that is only watched, so that watching is measured and not storing. */
+/** A minimal event source, so that the benchmark measures watching and not storage. */
 class BenchSource implements WatchSource {
   currentRevision = 1;
   readonly compactRevision = -1;
@@ -48,7 +48,9 @@ class WatchBench {
   readonly streams: WatchStream[] = [];
   events = 0;
 
-  /** Makes all watchers; `end` makes them ranges, and a revision makes them read history first. */
+  /**
+   * Creates all watchers. With `end` they watch ranges, and with a start revision they read history first.
+   */
   create(keyAt: (i: number) => ByteString, end?: ByteString, start_revision = 0): void {
     const random = new RandomStream('bench/watch');
     for (let i = 0; i < watcherCount; i++) {
@@ -81,7 +83,7 @@ class WatchBench {
 const firstKey = keys[0] as ByteString;
 const keyAt = (i: number): ByteString => keys[i % watcherCount] as ByteString;
 
-/** Puts to a key that everybody watches. Returns the seconds of all of them. */
+/** Puts to a key that all watchers watch. Returns the total seconds. */
 function fanOut(end?: ByteString): number {
   const bench = new WatchBench();
   bench.create(() => firstKey, end);
@@ -122,7 +124,7 @@ function catchUp(): number {
   });
 }
 
-/** What one change costs with 10,000 watchers, what it costs to make them, and to bring them up to date. */
+/** Measures the cost of a write with 10,000 watchers, of creating them, and of catching them up. */
 export function benchWatch(): Figure[] {
   const perSecond = (count: number, seconds: number): number => Math.round(count / seconds);
   const fanOutSeconds = fanOut();
@@ -159,7 +161,7 @@ export function benchWatch(): Figure[] {
       ),
     },
     {
-      name: 'watchers made',
+      name: 'watchers created',
       unit: 'watchers/s',
       value: perSecond(
         watcherCount,

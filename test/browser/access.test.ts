@@ -4,9 +4,9 @@ import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
 import { addressOf, enterState, pageStates } from './page_states.ts';
 import { swarmResults } from './swarm_results.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-describePage('the page for everybody', (stage) => {
+describePage('accessibility', (stage) => {
   beforeAll(() => {
     stage.files.trace('small.detcd', { events: 8000, seed: 7 });
     stage.files.trace('other.detcd', { events: 8000, seed: 8 });
@@ -14,10 +14,10 @@ describePage('the page for everybody', (stage) => {
   });
 
   const widths = [1280, 800, 400];
-  // A theme changes colours and nothing else, so that in the dark one the rules about colours are left.
+  // Themes differ only in colour, so the dark theme needs only the colour rules.
   const colorRules = ['color-contrast', 'link-in-text-block'];
 
-  it.each(pageStates)('breaks no rule in any theme and width: $name', async (state) => {
+  it.each(pageStates)('violates no rule in any theme or width: $name', async (state) => {
     const { page } = await stage.browser.open(addressOf(stage.home, state, 'light'));
     await page.setViewportSize({ width: 1280, height: 900 });
     await enterState(page, state);
@@ -36,7 +36,7 @@ describePage('the page for everybody', (stage) => {
     await page.close();
   });
 
-  it('is walked by Tab from the search over the buttons to the lanes and the inspector', async () => {
+  it('has the tab order search, buttons, lanes, inspector', async () => {
     const { page } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd`);
     await page.waitForSelector('.run');
     const names = await focusOrder(page);
@@ -52,7 +52,7 @@ describePage('the page for everybody', (stage) => {
     await page.close();
   });
 
-  it('moves nothing for those who asked for less motion', async () => {
+  it('runs no animations if the user prefers reduced motion', async () => {
     const { page } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd`, {
       reducedMotion: 'reduce',
     });

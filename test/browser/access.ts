@@ -1,8 +1,12 @@
 import type { Page } from 'playwright-core';
 
 /**
- * What the page must have beyond axe's rules (axe.ts): every control of 24 px at least, with no exception for those with room around
- * them; a name for whatever takes the focus; one h1; a live region beside a run; and a page no wider than the window.
+ * Checks the accessibility rules that go beyond axe's (axe.ts):
+ *
+ * - Every control is at least 24 px, with no exception for spacing.
+ * - Every focusable element has a name.
+ * - There is exactly one h1, and a run has a live region.
+ * - The page is no wider than the window.
  */
 export function accessProblems(page: Page): Promise<string[]> {
   return page.evaluate(`(() => {
@@ -18,7 +22,7 @@ export function accessProblems(page: Page): Promise<string[]> {
     for (const element of all) {
       if (element.matches('[tabindex], summary, aside') && !named(element)) problems.push(label(element) + ' has no name');
       if (element.matches('button, select, input')) {
-        // A click on the words beside a box ticks it, too.
+        // A checkbox's label is part of its click target.
         const box = (element.closest('label') ?? element).getBoundingClientRect();
         if (box.width < 24 || box.height < 24) problems.push(label(element) + ' is ' + Math.round(box.width) + ' by ' + Math.round(box.height) + ' px');
       }
@@ -30,7 +34,7 @@ export function accessProblems(page: Page): Promise<string[]> {
   })()`);
 }
 
-/** What Tab reaches, in order, as accessible names; ends where it began or after 80 stops. */
+/** Returns the accessible names in tab order. Stops when the order wraps around, or after 80 elements. */
 export async function focusOrder(page: Page): Promise<string[]> {
   const names: string[] = [];
   await page.evaluate('document.activeElement?.blur(); window.getSelection()?.removeAllRanges()');

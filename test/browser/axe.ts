@@ -5,8 +5,8 @@ import type { Page } from 'playwright-core';
 const source = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
 /**
- * What axe-core finds wrong with the page as it is, a sentence per element: all its rules for WCAG 2.2 A and AA and its best
- * practices. What axe can't decide (contrast over a picture) is no violation.
+ * Returns axe-core's violations, one string per element, for WCAG 2.2 A and AA and its best practices.
+ * Undecidable cases, such as contrast over an image, do not count.
  */
 export async function axeViolations(page: Page, only?: readonly string[]): Promise<string[]> {
   if (!(await page.evaluate('typeof axe === "object"'))) await page.evaluate(source);

@@ -1,9 +1,12 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { patternOf, tradeWords } from '../viz/lessons/trade_words.ts';
-import { describePage } from './page_stage.ts';
+import { patternOf, technicalTerms } from '../viz/lessons/technical_terms.ts';
+import { describePage } from './viewer_fixture.ts';
 
-/** All that is written in the window, but for a lesson's title: it names what is about to be explained. */
+/**
+ * Returns all text in the viewport except the lesson's title, which names the term that is about to be
+ * defined.
+ */
 function written(page: Page): Promise<string> {
   return page.evaluate(`(() => {
     const [walker, found] = [document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), []];
@@ -16,19 +19,19 @@ function written(page: Page): Promise<string> {
   })()`);
 }
 
-describePage('a beginner’s way', (stage) => {
+describePage('a beginner’s path', (stage) => {
   it.each([
     ['en', 1920, 1080, /One program for that is called etcd/],
     ['zh', 390, 844, /有一个这样的程序，名叫 etcd/],
   ] as const)(
-    'from the start page to a majority has no word before its explanation: %s at %i',
+    'from the start page to the majority lesson uses no term before defining it: %s at %i',
     { timeout: 180_000 },
     async (language, width, height, etcdExplained) => {
       const { page, errors } = await stage.browser.open(`${stage.home}?lang=${language}`, {
         reducedMotion: 'reduce',
       });
       await page.setViewportSize({ width, height });
-      const { explained, everyday, others } = tradeWords[language];
+      const { explained, everyday, others } = technicalTerms[language];
       let unknown = explained.filter((word) => !everyday.includes(word));
       const look = async (): Promise<string> => {
         const defined = (await page.locator('dfn').allTextContents()).join(' ');
@@ -43,11 +46,11 @@ describePage('a beginner’s way', (stage) => {
         return text;
       };
 
-      // Once through the film behind the headline: a put, a crash, an election, and the next put.
+      // Watch one cycle of the start page's animation: a put, a crash, an election and the next put.
       await page.locator('.behind button').click();
       while (!(await look()).includes('x = 2')) await page.waitForTimeout(150); // oxlint-disable-line no-await-in-loop
 
-      await page.locator('.door').first().click();
+      await page.locator('.entry-card').first().click();
       const goOn = async (): Promise<void> => {
         const next = await page.waitForSelector('.lesson-show, .lesson-turn .primary');
         await page.waitForSelector('.ring-machines circle');

@@ -4,11 +4,11 @@ import { runnerImport } from 'vite';
 import { root } from '../tidy/sources.ts';
 
 /**
- * `npm run bench:page [-- EVENTS]`: every bar of the page against what it measures here. What measures shares sources with the page,
- * which only a bundler reads; so vite loads it.
+ * `npm run bench:page [-- EVENTS]` compares the viewer's performance with its targets. Vite loads the
+ * benchmark, because it imports viewer sources that need a bundler.
  */
 async function main(): Promise<void> {
-  // Compiled, this file lies in dist.
+  // The compiled file is in dist, one level below the repository root.
   const checkout = existsSync(join(root, 'package.json')) ? root : join(root, '..');
   await runnerImport(join(checkout, 'test', 'browser', 'page_bench.ts'), {
     root: checkout,

@@ -5,10 +5,7 @@ import { type BrowserContext, type Page, chromium } from 'playwright-core';
 import { describe, it } from 'vitest';
 import { chromiumPath, chromiumRequired, missingBrowser } from './chromium.ts';
 
-/**
- * `describe` for tests in a browser. Without one they are skipped, with the reason in their name; where
- * DETCD_REQUIRE_ORACLES=1 they fail instead.
- */
+/** `describe` for browser tests. Without a browser they are skipped, or fail if DETCD_REQUIRE_ORACLES=1. */
 export function describeInBrowser(name: string, tests: () => void): void {
   if (missingBrowser === null) {
     describe(name, tests);
@@ -27,13 +24,13 @@ export function describeInBrowser(name: string, tests: () => void): void {
 
 export interface Opened {
   readonly page: Page;
-  /** Errors of the console and uncaught ones, to be empty at the end of every test. */
+  /** Console errors and uncaught exceptions. Tests expect this to stay empty. */
   readonly errors: string[];
-  /** Every address that was asked for. */
+  /** The URL of every request. */
   readonly requests: string[];
 }
 
-/** A headless browser with a profile of its own, which `close` removes. */
+/** A headless browser with a temporary profile, which `close` removes. */
 export class TestBrowser {
   private readonly context: BrowserContext;
   private readonly profile: string;
@@ -62,7 +59,7 @@ export class TestBrowser {
     return new TestBrowser(context, profile);
   }
 
-  /** What a person has asked of their system must be known before the page loads. */
+  /** Opens a page. Media preferences are applied before it loads. */
   async open(url: string, media: { readonly reducedMotion?: 'reduce' } = {}): Promise<Opened> {
     const page = await this.context.newPage();
     await page.emulateMedia(media);
@@ -80,7 +77,7 @@ export class TestBrowser {
     return { page, errors, requests };
   }
 
-  /** A script that every page opened from now on runs before its own. */
+  /** Adds a script that runs first in every page opened afterwards. */
   async runFirst(script: string): Promise<void> {
     await this.context.addInitScript(script);
   }
@@ -91,7 +88,7 @@ export class TestBrowser {
   }
 }
 
-/** Milliseconds of the tasks above 50 ms so far. */
+/** Returns the durations, in ms, of all tasks so far that exceeded 50 ms. */
 export function longTasks(page: Page): Promise<number[]> {
   return page.evaluate('window.longTasks');
 }
@@ -119,7 +116,7 @@ export function lanePixels(page: Page): Promise<number> {
   })()`);
 }
 
-/** Resolves after the page has drawn what was asked for before. */
+/** Resolves after pending rendering has finished. */
 export async function drawn(page: Page): Promise<void> {
   await page.evaluate('new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))');
 }

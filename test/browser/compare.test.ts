@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('comparing two runs', (stage) => {
   beforeAll(() => {
@@ -8,7 +8,7 @@ describePage('comparing two runs', (stage) => {
     stage.files.trace('b.detcd', { events: 6000, seed: 8 });
   });
 
-  it('says where they part, shows both lanes on one stretch of time, and stops', async () => {
+  it('shows where they diverge, keeps both on one time axis, and closes', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#trace=traces/a.detcd&cmp=traces/b.detcd`,
     );
@@ -34,7 +34,7 @@ describePage('comparing two runs', (stage) => {
     await page.close();
   });
 
-  it('has room for the lanes of both on a small screen, and for what differs', async () => {
+  it('fits both timelines and the difference on a small screen', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#trace=traces/a.detcd&cmp=traces/b.detcd`,
     );
@@ -50,7 +50,7 @@ describePage('comparing two runs', (stage) => {
     await page.close();
   });
 
-  it('opens the other run from a file, and says so when the two are equal', async () => {
+  it('opens the second run from a file, and reports equal runs', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/a.detcd`);
     await page.waitForSelector('.run');
     await page.setInputFiles('.compare-file', stage.files.write('not.detcd', 'no trace'));

@@ -2,14 +2,14 @@ import { beforeAll, expect, it } from 'vitest';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn, lanePixels } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('the causal cone and the lanes below the members', (stage) => {
   beforeAll(() => {
     stage.files.trace('run.detcd', { events: 6000, seed: 7 });
   });
 
-  it('dims by key what the event neither follows from nor leads to, says how much is left, and goes with the selection', async () => {
+  it("C dims unrelated events, announces the cone's size, and the cone follows the selection", async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd&sel=3000`);
     await page.waitForSelector('.inspector.has-selection');
     await drawn(page);
@@ -37,18 +37,18 @@ describePage('the causal cone and the lanes below the members', (stage) => {
     await page.keyboard.press('c');
     await page.keyboard.press('.');
     await drawn(page);
-    const all = page.getByRole('button', { name: 'All that it follows from and leads to' });
+    const all = page.getByRole('button', { name: 'All causes and effects' });
     expect(await all.getAttribute('aria-pressed')).toBe('true');
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('shows operations by key, with the selected one ringed, and its way through the cluster', async () => {
+  it('shows operations by key, with the selected one outlined, and its path through the cluster', async () => {
     const { trace } = syntheticRun({ events: 6000, seed: 7 });
     const invoke = trace.kinds.indexOf(Kind.invoke);
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd&sel=${invoke}`);
     await page.waitForSelector('.inspector.has-selection');
-    expect(await page.locator('.inspector').textContent()).toContain('Its way through the cluster');
+    expect(await page.locator('.inspector').textContent()).toContain(`Path through the cluster`);
     await page.keyboard.press('k');
     await drawn(page);
     expect(await page.locator('.live').textContent()).toMatch(/^Operations by key, on \d+ lanes$/);

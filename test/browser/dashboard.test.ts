@@ -4,17 +4,17 @@ import { detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
 import { resultsText } from '../viz/dashboard/results.ts';
 import { accessProblems } from './access.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('the dashboard of a swarm', (stage) => {
-  it('opens from a file, groups failures, and one click runs one; back is the dashboard again', async () => {
+  it('opens from a file, groups failures, runs one on a click, and returns with Back', async () => {
     const path = stage.files.write('results.jsonl', resultsText());
     const { page, errors } = await stage.browser.open(stage.home);
-    await page.waitForSelector('.door');
+    await page.waitForSelector('.entry-card');
     await page.locator('input[type=file]').first().setInputFiles(path);
     await page.waitForSelector('.failure');
     expect(await page.locator('.failure').count()).toBe(2);
-    expect(await page.locator('.swarm-verdict').textContent()).toContain('Red');
+    expect(await page.locator('.swarm-verdict').textContent()).toContain('\u2717 Failed');
     expect(await page.locator('.figures').textContent()).toContain('1 of 1');
     expect(await accessProblems(page)).toEqual([]);
     const seed = page.locator('.seed').first();
@@ -53,7 +53,7 @@ describePage('the dashboard of a swarm', (stage) => {
     await page.close();
   });
 
-  it('opens from a link; a file that is none is answered in words', async () => {
+  it('opens from a link, and reports an invalid file', async () => {
     stage.files.write('good.jsonl', resultsText());
     stage.files.write('bad.jsonl', `${resultsText([])}nonsense\n`);
     const { page } = await stage.browser.open(`${stage.home}#swarm=traces/good.jsonl`);

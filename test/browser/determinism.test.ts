@@ -3,13 +3,13 @@ import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Opened } from './browser.ts';
-import { describePage, type PageStage } from './page_stage.ts';
+import { describePage, type ViewerFixture } from './viewer_fixture.ts';
 import { testSeed } from '../seed.ts';
 
 const durationMs = 5000;
 
-/** A page that keeps one simulator for all stories: a new one spends longer on compiling than on its run. */
-async function openWithSimulator(stage: PageStage): Promise<Opened> {
+/** Opens a page that reuses one simulator for all scenarios, because JIT warm-up takes longer than a run. */
+async function openWithSimulator(stage: ViewerFixture): Promise<Opened> {
   const opened = await stage.browser.open(stage.home);
   const isSimulator = (worker: Worker): boolean => worker.url().includes('run_worker');
   const started = opened.page.waitForEvent('worker', isSimulator);
@@ -28,7 +28,7 @@ const runAndShow = (spec: object): string => `
   };
   simulator.postMessage(${JSON.stringify({ type: 'run', ...spec })});`;
 
-describePage('determinism: Chromium finds the digest that Node finds', (stage) => {
+describePage('determinism: Chromium and Node produce the same digest', (stage) => {
   let opened: Opened | undefined;
 
   it.each(catalogue.map((scenario, i) => ({ ...scenario, seed: String(testSeed + (i % 5)) })))(
@@ -36,7 +36,7 @@ describePage('determinism: Chromium finds the digest that Node finds', (stage) =
     async ({ seed, ...scenario }) => {
       const { page, errors } = (opened ??= await openWithSimulator(stage));
       await page.evaluate(runAndShow({ scenario: scenario.name, seed, options: { durationMs } }));
-      // The page's worker runs it at the same time.
+      // The viewer's worker runs the scenario concurrently.
       const { digest } = runScenario({ scenario, seed, durationMs }).info;
       await expect
         .poll(() => page.locator('.facts code').first().textContent(), { timeout: 30_000 })
@@ -46,7 +46,7 @@ describePage('determinism: Chromium finds the digest that Node finds', (stage) =
     },
   );
 
-  it('also by a link, with a planted bug', async () => {
+  it('also from a link, with an injected bug', async () => {
     const [scenario] = catalogue.filter(({ name }) => name === 'power-failure');
     if (scenario === undefined) throw new Error('no such scenario');
     const inNode = runScenario({ scenario, seed: '1', durationMs, bugs: ['respond-before-fsync'] });

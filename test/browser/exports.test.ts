@@ -6,7 +6,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { decodeRunFile } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('saving', (stage) => {
   let digest = '';
@@ -27,7 +27,7 @@ describePage('saving', (stage) => {
     return { path, bytes: readFileSync(path) };
   }
 
-  it('gives the picture as vectors and as pixels, with every lane', async () => {
+  it('exports the timeline as SVG and PNG, with every lane', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd&sel=3000`);
     await page.waitForSelector('.inspector.has-selection');
     for (let i = 0; i < 8; i++) await page.keyboard.press('+');
@@ -56,7 +56,7 @@ describePage('saving', (stage) => {
     await page.close();
   });
 
-  it('gives the run in formats that read back to the same digest, and a page that opens alone', async () => {
+  it('exports formats that read back to the same digest, and a self-contained HTML file', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd`);
     await page.waitForSelector('.run');
     await page.getByRole('button', { name: /^Save a picture/ }).click();
@@ -76,7 +76,7 @@ describePage('saving', (stage) => {
     const alone = await stage.browser.open(pathToFileURL(html.path).href);
     await alone.page.waitForSelector('.run');
     expect(await alone.page.locator('.inspector').textContent()).toContain(digest);
-    // A page that was saved can save itself again.
+    // An exported viewer can export itself again.
     await alone.page.keyboard.press('x');
     const again = await saved(alone.page, 'Page');
     expect(alone.errors).toEqual([]);

@@ -4,7 +4,7 @@ import { findScenario } from '../../scenarios/catalogue.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const request = {
   scenario: findScenario('lease-holders') as EtcdScenario,
@@ -12,7 +12,7 @@ const request = {
   durationMs: 5000,
 } as const;
 
-describePage('looking inside the members', (stage) => {
+describePage('inspecting members', (stage) => {
   let file: RunFile;
 
   beforeAll(() => {
@@ -20,7 +20,7 @@ describePage('looking inside the members', (stage) => {
     stage.files.write('run.detcd', gzipSync(encodeRunFile(file)));
   });
 
-  it('runs the recorded run again in the page and shows keys and leases as the engine has them', async () => {
+  it('replays the recorded run and shows the same keys and leases as the simulator', async () => {
     const { trace, info } = file;
     const event = trace.timesNs.subarray(0, trace.length).findIndex((timeNs) => timeNs > 4e9);
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd&sel=${event}`);
@@ -32,9 +32,9 @@ describePage('looking inside the members', (stage) => {
     for (const [i, process] of clusterOf(run).processes.entries()) {
       await page.locator('.inside .choices button').nth(i).click();
       const { state } = process.requireMember();
-      if (state === null) throw new Error('a member that reads its disk');
+      if (state === null) throw new Error('the member is still recovering from disk');
       await page.waitForFunction(
-        `document.querySelector('.inside [role=status]')?.textContent.startsWith('n${i + 1} runs, with all events of 4.')`,
+        `document.querySelector('.inside [role=status]')?.textContent.startsWith('n${i + 1} runs, after all events at 4.')`,
       );
       const text = (await page.locator('.inside').innerText()).replaceAll(/\s+/g, ' ');
       expect(text).toContain(`revision ${state.store.currentRevision}`);
@@ -45,20 +45,20 @@ describePage('looking inside the members', (stage) => {
     await page.close();
   });
 
-  it('says so when this build does not repeat the run, and when it does not know the scenario', async () => {
+  it('reports a run that this build does not reproduce, and an unknown scenario', async () => {
     const other = { ...file, info: { ...file.info, seed: '2' } };
     stage.files.write('other.detcd', encodeRunFile(other));
     const unknown = { ...file, info: { ...file.info, scenario: 'long-forgotten' } };
     stage.files.write('unknown.detcd', encodeRunFile(unknown));
-    for (const [name, sentence] of [
-      ['other', 'This build does not repeat the recorded run'],
+    for (const [name, message] of [
+      ['other', 'This build does not reproduce the run'],
       ['unknown', 'there is no scenario "long-forgotten"'],
     ] as const) {
       const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/${name}.detcd&sel=2000`);
       await page.waitForSelector('.inspector.has-selection');
-      await page.getByRole('button', { name: /^Run it again up to here/ }).click();
+      await page.getByRole('button', { name: /^Replay to here/ }).click();
       await page.waitForFunction(
-        `document.querySelector('.inside [role=status]')?.textContent.includes(${JSON.stringify(sentence)})`,
+        `document.querySelector('.inside [role=status]')?.textContent.includes(${JSON.stringify(message)})`,
       );
       expect(await page.locator('.inside details').count()).toBe(0);
       expect(errors).toEqual([]);

@@ -4,13 +4,13 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { commandKeys } from '../viz/command_keys.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-/** What a key can change, read from the page. */
-interface Seen {
+/** The observable state that a key press can change. */
+interface ObservedState {
   readonly axis: string;
   readonly inspector: string;
-  readonly said: string;
+  readonly announced: string;
   readonly focus: string;
   readonly theme: string;
   readonly table: boolean;
@@ -26,20 +26,23 @@ interface Seen {
 }
 
 interface Check {
-  /** Where the command has something to do: a recorded run with a received append selected, or a live run that rests. */
+  /**
+   * Where to test the command: a trace file with a delivered append selected, a replayable run, or a paused
+   * live run.
+   */
   readonly on: 'trace' | 'run' | 'live';
-  /** What must become different, all of it. */
-  readonly changes: readonly (keyof Seen)[];
-  /** How often the key is pressed: one step of a live run may be shorter than the digits that are shown. */
+  /** The fields that must all change. */
+  readonly changes: readonly (keyof ObservedState)[];
+  /** How often to press the key. One step of a live run may be too short to change the displayed time. */
   readonly times?: number;
-  /** What is seen then. */
-  readonly shows?: Partial<Record<keyof Seen, RegExp | boolean | string>>;
+  /** The expected values afterwards. */
+  readonly shows?: Partial<Record<keyof ObservedState, RegExp | boolean | string>>;
 }
 
 const run = { events: 20_000, seed: 7 };
 const runLink = 'scenario=leader-isolated&seed=5&members=3&durationMs=4000&sel=300';
 const moved: Check = { on: 'trace', changes: ['axis'] };
-const jumped: Check = { on: 'trace', changes: ['inspector', 'said'] };
+const jumped: Check = { on: 'trace', changes: ['inspector', 'announced'] };
 
 /** By the first key of each command in the registry. */
 const checks: Readonly<Record<string, Check>> = {
@@ -60,27 +63,27 @@ const checks: Readonly<Record<string, Check>> = {
   m: jumped,
   '[': jumped,
   ']': jumped,
-  e: { ...jumped, shows: { said: /leader|campaign|candidate|elect/i } },
-  E: { ...jumped, shows: { said: /leader|campaign|candidate|elect/i } },
+  e: { ...jumped, shows: { announced: /leader|campaign|candidate|elect/i } },
+  E: { ...jumped, shows: { announced: /leader|campaign|candidate|elect/i } },
   f: jumped,
   F: jumped,
   v: jumped,
   V: jumped,
   '/': { on: 'trace', changes: ['focus'], shows: { focus: /search-input/ } },
-  n: { ...jumped, changes: ['inspector', 'said', 'count'] },
-  N: { ...jumped, changes: ['inspector', 'said', 'count'] },
+  n: { ...jumped, changes: ['inspector', 'announced', 'count'] },
+  N: { ...jumped, changes: ['inspector', 'announced', 'count'] },
   b: { on: 'trace', changes: ['table'], shows: { table: true } },
   d: { on: 'trace', changes: ['choosers'] },
-  l: { on: 'trace', changes: ['said', 'address'], shows: { address: /sel=\d+/ } },
-  c: { on: 'trace', changes: ['said', 'inspector'] },
+  l: { on: 'trace', changes: ['announced', 'address'], shows: { address: /sel=\d+/ } },
+  c: { on: 'trace', changes: ['announced', 'inspector'] },
   i: { on: 'run', changes: ['inspector'], shows: { inspector: /Inside a member/ } },
-  Escape: { on: 'trace', changes: ['inspector', 'said'], shows: { said: /^Nothing selected$/ } },
+  Escape: { on: 'trace', changes: ['inspector', 'announced'], shows: { announced: /^Nothing selected$/ } },
   s: { on: 'trace', changes: ['focus'], shows: { focus: /^ring-view/ } },
   x: { on: 'trace', changes: ['dialog'], shows: { dialog: /^Save/ } },
-  k: { on: 'trace', changes: ['lanes', 'said'] },
+  k: { on: 'trace', changes: ['lanes', 'announced'] },
   t: { on: 'trace', changes: ['theme'] },
   a: { on: 'run', changes: ['menu', 'focus'], shows: { menu: true } },
-  p: { on: 'run', changes: ['dialog'], shows: { dialog: /^Ask a client/ } },
+  p: { on: 'run', changes: ['dialog'], shows: { dialog: /^Send a client request/ } },
   r: { on: 'run', changes: ['dialog'], shows: { dialog: /^Runs and forks/ } },
   g: { on: 'live', changes: ['liveGo'] },
   y: { on: 'live', changes: ['liveNow'], times: 60 },
@@ -88,14 +91,14 @@ const checks: Readonly<Record<string, Check>> = {
   '?': { on: 'trace', changes: ['dialog'], shows: { dialog: /^Keys/ } },
 };
 
-function see(page: Page): Promise<Seen> {
+function see(page: Page): Promise<ObservedState> {
   return page.evaluate(`(() => {
     const text = (selector) => document.querySelector(selector)?.textContent ?? '';
     const shown = (selector) => { const element = document.querySelector(selector); return element !== null && !element.hidden; };
     return {
       axis: text('svg.axis'),
       inspector: text('.inspector'),
-      said: text('.live'),
+      announced: text('.live'),
       focus: document.activeElement?.className ?? '',
       theme: document.documentElement.dataset.theme,
       table: shown('.event-table'),
@@ -112,7 +115,10 @@ function see(page: Page): Promise<Seen> {
   })()`);
 }
 
-/** Links to the receipt of a message that had an effect, with elections and faults before and after it; no two are equal, so that each is followed. */
+/**
+ * Returns a generator of links that select a delivery with an effect, between elections and faults. Each link
+ * differs, so that it triggers `hashchange`.
+ */
 function messageLinks(): () => string {
   const { trace } = syntheticRun(run);
   const causes = new Set(trace.causes.subarray(0, trace.length));
@@ -139,14 +145,17 @@ describePage('the keyboard', (stage) => {
     errors.push(opened.errors);
     const { page } = opened;
     await page.waitForSelector(on === 'live' ? '.live-bar' : '.facts');
-    // A headless browser opens one file dialog at a time; that one was asked for is what counts.
+    // Count clicks on file inputs, because a headless browser opens only one file dialog at a time.
     await page.evaluate(`window.choosers = 0; for (const input of document.querySelectorAll('input[type=file]'))
       input.addEventListener('click', (event) => { event.preventDefault(); window.choosers += 1; })`);
     pages.set(on, page);
     return page;
   }
 
-  /** Nothing open, the lanes focused, and in the recorded run a stretch of time, an event and a search. */
+  /**
+   * Closes all dialogs and focuses the lanes. For the trace file, also sets a window, a selection and a
+   * search.
+   */
   async function prepare(on: Check['on']): Promise<Page> {
     const page = await openPage(on);
     await page.evaluate(`for (const dialog of document.querySelectorAll('dialog[open]')) dialog.close()`);
@@ -163,7 +172,7 @@ describePage('the keyboard', (stage) => {
       })`);
     } else if (on === 'live' && (await page.locator('.live-go').textContent()) === 'Pause') {
       await page.locator('.live-go').click();
-      await page.getByRole('button', { name: 'Go on', exact: true }).waitFor();
+      await page.getByRole('button', { name: 'Resume', exact: true }).waitFor();
     }
     await page.locator('.stage').focus();
     await drawn(page);
@@ -174,13 +183,13 @@ describePage('the keyboard', (stage) => {
     stage.files.trace('small.detcd', run);
   });
 
-  it('has a check here for each command of the registry, and no other', () => {
+  it('has exactly one check for each command', () => {
     expect(new Set(Object.keys(checks))).toEqual(new Set(commandKeys.map(({ keys }) => keys[0])));
     const all = commandKeys.flatMap(({ keys }) => keys);
     expect(new Set(all).size).toBe(all.length);
   });
 
-  it.each(commandKeys)('does "$keys" $words', async ({ keys }) => {
+  it.each(commandKeys)('handles "$keys": $description', async ({ keys }) => {
     const check = checks[keys[0] ?? ''] as Check;
     for (const key of keys) {
       const page = await prepare(check.on);
@@ -190,7 +199,7 @@ describePage('the keyboard', (stage) => {
         const after = await see(page);
         for (const name of check.changes) expect(after[name], `${key}: ${name}`).not.toBe(before[name]);
         for (const [name, wanted] of Object.entries(check.shows ?? {})) {
-          const found = after[name as keyof Seen];
+          const found = after[name as keyof ObservedState];
           if (wanted instanceof RegExp) expect(found, `${key}: ${name}`).toMatch(wanted);
           else expect(found, `${key}: ${name}`).toBe(wanted);
         }

@@ -2,14 +2,14 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 import { ignoredTranslations } from '../viz/translated.ts';
 
 const still = { reducedMotion: 'reduce' } as const;
 const isCatalogue = (address: string): boolean => /messages|translator/.test(address);
 const languageOf = (page: Page): Promise<string> => page.evaluate('document.documentElement.lang');
 
-/** Expects that a part of the viewer is in Chinese, except for texts that have no translation. */
+/** Expects a part of the viewer to be in Chinese, except for strings that have no translation. */
 async function expectChinese(page: Page, selector: string): Promise<void> {
   const texts: string[] =
     await page.evaluate(`[...document.querySelectorAll(':is(${selector}), :is(${selector}) *')]
@@ -18,8 +18,8 @@ async function expectChinese(page: Page, selector: string): Promise<void> {
   expect(ignoredTranslations(texts), selector).toEqual([]);
 }
 
-describePage('the language of the page', (stage) => {
-  it('is the browser’s; the switch changes it, keeps the run, and is remembered', async () => {
+describePage("the viewer's language", (stage) => {
+  it('defaults to the browser’s, and the switch keeps the run and is remembered', async () => {
     const { page, errors, requests } = await stage.browser.open('about:blank', still);
     await page.addInitScript(
       `Object.defineProperty(navigator, 'languages', { value: ['de', 'zh-CN', 'en'] })`,
@@ -45,7 +45,7 @@ describePage('the language of the page', (stage) => {
     await page.close();
   });
 
-  it('is that of scenarios and known bugs, too, which are found by words of either language', async () => {
+  it('applies to scenarios and known bugs, which are searchable in both languages', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}?lang=zh#scenario=alchemy&seed=1`, still);
     await page.waitForSelector('.try li');
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
@@ -62,13 +62,13 @@ describePage('the language of the page', (stage) => {
       expect(await page.locator('.exhibit').count()).toBe(1);
     }
     await page.locator('.exhibit-title a').click();
-    await page.waitForSelector('.story');
-    await expectChinese(page, '.story > :not(pre), .run-name p');
+    await page.waitForSelector('.bug-panel');
+    await expectChinese(page, '.bug-panel > :not(pre), .run-name p');
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('changes in the middle of a lesson, which stays where it is', async () => {
+  it('can change during a lesson without losing the step', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&step=2&lang=en`, still);
     await page.locator('.lesson-show').click();
     await page.getByRole('button', { name: '中文' }).click();

@@ -1,9 +1,9 @@
 import type { Page } from 'playwright-core';
 import { beforeAll, expect, it } from 'vitest';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-/** Notes every text that is drawn on a canvas, and the last box that was filled before it. */
+/** Records every string drawn on a canvas, with the last rectangle filled before it. */
 const notesTexts = `
   window.texts = new Map();
   const proto = CanvasRenderingContext2D.prototype;
@@ -20,13 +20,13 @@ interface DrawnText {
   readonly box: readonly [x: number, y: number, width: number, height: number];
 }
 
-describePage('what is written on the page', (stage) => {
+describePage('legibility', (stage) => {
   beforeAll(() => stage.browser.runFirst(notesTexts));
 
   const texts = async (page: Page): Promise<ReadonlyMap<string, DrawnText>> =>
     new Map(await page.evaluate<[string, DrawnText][]>('[...window.texts]'));
 
-  /** Whether a person sees all of the last of these: it lies inside the window and inside whatever could hide a part. */
+  /** Whether the last matching element is fully visible, inside the window and every clipping ancestor. */
   const whole = (page: Page, selector: string): Promise<boolean> =>
     page.evaluate(`(() => {
       const element = [...document.querySelectorAll('${selector}')].at(-1);
@@ -40,7 +40,7 @@ describePage('what is written on the page', (stage) => {
       return top >= 0 && bottom <= innerHeight;
     })()`);
 
-  it('of a run names what broke, first, and tells what a flag is for or has none', async () => {
+  it('a run lists violations first, and draws no flag without a label', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#${broken}`);
     await page.setViewportSize({ width: 1440, height: 900 });
     await page.waitForSelector('.violation');
@@ -55,13 +55,13 @@ describePage('what is written on the page', (stage) => {
     expect(marks).toEqual(marks.toSorted((a, b) => Number(b === 'violated') - Number(a === 'violated')));
     expect([...(await texts(page)).keys()].filter((text) => /^(\S )?\u2026$/.test(text))).toEqual([]);
 
-    // Its dashes would go through the words of an operation in a low lane.
+    // In a short lane, a bar's dashed outline must not cross its label.
     await page.evaluate('window.texts.clear()');
     await page.setViewportSize({ width: 1024, height: 700 });
     await page.keyboard.press('v');
     await drawn(page);
     const dashed = [...(await texts(page))].find(([text]) => text.startsWith('put f = c1.52'));
-    if (dashed === undefined) throw new Error('the put without an answer has no words');
+    if (dashed === undefined) throw new Error('the put without a response has no label');
     const { x, y, box } = dashed[1];
     expect(box[0]).toBeLessThanOrEqual(x);
     expect(box[0] + box[2]).toBeGreaterThan(x + 40);
@@ -70,7 +70,7 @@ describePage('what is written on the page', (stage) => {
     await page.close();
   });
 
-  it('of a member comes into sight when it was asked for', async () => {
+  it("a member's state scrolls into view when requested", async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=leader-isolated&seed=5&members=3&durationMs=4000&sel=300`,
     );
@@ -85,7 +85,7 @@ describePage('what is written on the page', (stage) => {
     await page.close();
   });
 
-  it('of a lesson has its answers in sight in a low window', async () => {
+  it("a lesson's choices are visible in a short window", async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=read-index&step=3`);
     await page.setViewportSize({ width: 1024, height: 700 });
     await page.waitForSelector('.lesson .choice:enabled');
@@ -95,7 +95,7 @@ describePage('what is written on the page', (stage) => {
     await page.close();
   });
 
-  it('of events is what happened, on a small screen', async () => {
+  it('the event table shows descriptions on a small screen', async () => {
     stage.files.trace('small.detcd', { events: 20_000, seed: 7 });
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd&sel=700`);
     await page.setViewportSize({ width: 390, height: 800 });
@@ -116,7 +116,7 @@ describePage('what is written on the page', (stage) => {
     await page.close();
   });
 
-  it('is on paper in dark ink, whatever the screen has', async () => {
+  it('printing uses the light theme, whatever the screen uses', async () => {
     stage.files.trace('small.detcd', { events: 20_000, seed: 7 });
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#trace=traces/small.detcd`);
     await page.waitForSelector('.facts');

@@ -3,17 +3,17 @@ import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { accessProblems } from './access.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('a lesson', (stage) => {
   const step = (page: Page): Promise<string | null> => page.locator('.lesson h3').first().textContent();
 
-  it('hides what comes until it was predicted, goes back without asking again, and ends with the live cluster', async () => {
+  it('hides future events until the learner answers, remembers answers, and ends with a live link', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lessons`, { reducedMotion: 'reduce' });
     await page.locator('a[href="#lesson=election"]').click();
     await page.waitForSelector('.choice:enabled');
     expect(await accessProblems(page)).toEqual([]);
-    await page.getByRole('button', { name: /^Lanes again/ }).click();
+    await page.getByRole('button', { name: /^Back to the lanes/ }).click();
     expect(await page.locator('.curtain').isVisible()).toBe(true);
     expect(await page.locator('.lesson-next').isDisabled()).toBe(true);
     const first = await step(page);
@@ -40,7 +40,7 @@ describePage('a lesson', (stage) => {
     await page.close();
   });
 
-  it('runs what the command line runs: the digests are equal', async () => {
+  it('produces the same digest as the CLI', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=election&step=5`);
     await page.waitForSelector('.lesson-live');
     const scenario = findScenario('lesson-election');
@@ -68,7 +68,7 @@ describePage('a lesson', (stage) => {
     await page.close();
   });
 
-  it('that does not exist is answered in words', async () => {
+  it('that does not exist shows an error', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=alchemy`);
     expect(await page.waitForSelector('.error').then((box) => box.textContent())).toMatch(
       /election.*alchemy/s,

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-describePage('live runs in the page', (stage) => {
-  it('have the digest that Node finds for the same scenario, seed and options', async () => {
+describePage('running scenarios in the viewer', (stage) => {
+  it('produces the same digest as Node for the same scenario, seed and options', async () => {
     const scenario = findScenario('leader-isolated');
     if (scenario === undefined) throw new Error('no such scenario');
     const inNode = runScenario({ scenario, seed: '5', bugs: [], members: 3, durationMs: 6000 });
@@ -17,13 +17,13 @@ describePage('live runs in the page', (stage) => {
     await page.close();
   });
 
-  it('are offered on the start page, and a wrong link is answered in words', async () => {
+  it('is offered on the start page, and an unknown scenario shows an error', async () => {
     const { page, errors } = await stage.browser.open(stage.home);
     await page.waitForSelector('.try a');
     expect(await page.locator('.try a').allTextContents()).toContain('leader-isolated');
-    await page.goto(`${stage.home}#scenario=no-such-story`);
+    await page.goto(`${stage.home}#scenario=no-such-scenario`);
     await page.waitForSelector('.error');
-    expect(await page.locator('.error').textContent()).toMatch(/no-such-story.*there are .*leader-isolated/s);
+    expect(await page.locator('.error').textContent()).toMatch(/no-such-scenario.*there are .*leader-isolated/s);
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -3,7 +3,7 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
 
@@ -15,7 +15,7 @@ interface AxeFinding {
   readonly nodes: readonly { readonly html: string }[];
 }
 
-describePage('live runs and forks for everybody', (stage) => {
+describePage('the accessible UI of live runs and forks', (stage) => {
   async function problems(page: Page): Promise<string[]> {
     await drawn(page);
     const { violations } = (await page.evaluate(`axe.run({ runOnly: ${JSON.stringify(wcag)} })`)) as {
@@ -27,7 +27,7 @@ describePage('live runs and forks for everybody', (stage) => {
   }
 
   it.each(['light', 'dark'].flatMap((theme) => [1280, 420].map((width) => [theme, width] as const)))(
-    'have no axe violation in %s at %i px',
+    'has no axe violation in %s at %i px',
     async (theme, width) => {
       const { page, errors } = await stage.browser.open(
         `${stage.home}?theme=${theme}#live=on&seed=1&members=3&clients=2`,
@@ -40,7 +40,7 @@ describePage('live runs and forks for everybody', (stage) => {
       await page.waitForSelector('.act-menu:not([hidden])');
       expect(await problems(page), 'menu').toEqual([]);
       await page.keyboard.press('Enter');
-      await page.getByRole('button', { name: 'Finish and judge' }).click();
+      await page.getByRole('button', { name: `Finish and check` }).click();
       await page.waitForSelector('.verdict.passed');
       await page.keyboard.press('a');
       await page.keyboard.press('Enter');

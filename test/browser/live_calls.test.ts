@@ -3,12 +3,12 @@ import { expect, it } from 'vitest';
 import { join } from 'node:path';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { accessProblems } from './access.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('an empty cluster', (stage) => {
-  const newest = (page: Page) => page.locator('.answers .answer').first();
-  const answered = async (page: Page, words: RegExp): Promise<void> => {
-    await newest(page).filter({ hasText: words }).waitFor();
+  const newest = (page: Page) => page.locator('.call-results .call-result').first();
+  const waitForResult = async (page: Page, pattern: RegExp): Promise<void> => {
+    await newest(page).filter({ hasText: pattern }).waitFor();
   };
   const leaderLabel = (page: Page) => page.locator('.lane-label', { hasText: /leader t/ });
 
@@ -22,18 +22,18 @@ describePage('an empty cluster', (stage) => {
     return path;
   }
 
-  /** Starts one from the start page. */
+  /** Starts a live run from the start page. */
   async function start(members: number): Promise<{ readonly page: Page; readonly errors: string[] }> {
     const { page, errors } = await stage.browser.open(stage.home);
     await page.fill('#live-members', String(members));
     await page.getByRole('button', { name: 'Start it' }).click();
     await page.waitForSelector('.live-bar');
     await leaderLabel(page).waitFor();
-    expect(await page.locator('.answers').textContent()).toMatch(/Nobody has asked for anything yet/);
+    expect(await page.locator('.call-results').textContent()).toMatch(/No requests yet/);
     return { page, errors };
   }
 
-  it.each([3, 5])('of %i members takes a put, loses its leader, and answers', async (members) => {
+  it.each([3, 5])('of %i members accepts a put, loses its leader, and still serves the value', async (members) => {
     const { page, errors } = await start(members);
     await page.keyboard.press('p');
     expect(await page.evaluate('document.activeElement.id')).toBe('call-key');
@@ -42,25 +42,25 @@ describePage('an empty cluster', (stage) => {
     await page.keyboard.press('Tab');
     await page.keyboard.type('Rome');
     await page.keyboard.press('Enter');
-    await answered(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
+    await waitForResult(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
     const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
     await leaderLabel(page).click({ button: 'right' });
     await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
     await page.locator('.lane-label', { hasText: first }).filter({ hasText: 'down' }).waitFor();
 
-    // By the menu of a client's lane; the key is as it was.
+    // Use the menu of a client's lane. The form remembers the key.
     await page.locator('.lane-label', { hasText: 'c2' }).click({ button: 'right' });
     await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
     expect(await page.locator('#call-client').inputValue()).toBe('2');
     await page.keyboard.press('Enter');
-    await answered(page, /^c2: get city *= Rome, after [\d.]+ m?s$/);
+    await waitForResult(page, /^c2: get city *= Rome, after [\d.]+ m?s$/);
     expect(await leaderLabel(page).textContent()).not.toContain(first);
 
-    // The answer leads to the timeline.
+    // Clicking the result selects its event on the timeline.
     await newest(page).click();
     expect(await page.locator('.inspector').textContent()).toContain('get city');
     await page.keyboard.press('Escape');
-    await page.getByRole('button', { name: 'Finish and judge' }).click();
+    await page.getByRole('button', { name: `Finish and check` }).click();
     await page.waitForSelector('.verdict.passed');
     const digest = await page.locator('.facts code').first().textContent();
     await page.keyboard.press('r');
@@ -69,44 +69,44 @@ describePage('an empty cluster', (stage) => {
     );
     const replayed = detcdHere('replay', await save(page, 'Save the trace'), '--json');
     expect(JSON.parse(replayed.out)).toMatchObject({ same: true, found: digest });
-    const scenario = await save(page, 'Save what was done as a scenario');
+    const scenario = await save(page, 'Save the fault schedule as a scenario');
     const run = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', '--json');
     expect([run.code, run.err]).toEqual([0, '']);
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('of one member has a lease that is kept, a watch, and a member that is asked by name', async () => {
+  it('of one member supports a kept-alive lease, a watch, and a request to a named member', async () => {
     const { page, errors } = await start(1);
-    const ask = async (kind: string, fields: Readonly<Record<string, string>> = {}): Promise<void> => {
+    const send = async (kind: string, fields: Readonly<Record<string, string>> = {}): Promise<void> => {
       await page.getByRole('button', { name: 'Put, get \u2026' }).click();
       await page.selectOption('#call-kind', kind);
       for (const [id, value] of Object.entries(fields)) await page.fill(`#call-${id}`, value); // oxlint-disable-line no-await-in-loop
-      await page.locator('.call-dialog').getByRole('button', { name: 'Ask', exact: true }).click();
+      await page.locator('.call-dialog').getByRole('button', { name: 'Send', exact: true }).click();
     };
-    await ask('grant', { lease: '7', ttl: '2' });
-    await answered(page, /^c1: grant lease 7 of 2 s and keep it *done, after/);
-    await ask('watch', { key: 'a' });
-    await answered(page, /^c1: watch a *has heard of nothing yet$/);
-    await ask('put', { lease: '7' });
-    await answered(page, /^c1: put a = 1 with lease 7 *done, after/);
+    await send('grant', { lease: '7', ttl: '2' });
+    await waitForResult(page, /^c1: grant lease 7 of 2 s and keep it alive *done, after/);
+    await send('watch', { key: 'a' });
+    await waitForResult(page, /^c1: watch a *no events received yet$/);
+    await send('put', { lease: '7' });
+    await waitForResult(page, /^c1: put a = 1 with lease 7 *done, after/);
     await page
-      .locator('.answer', { hasText: /watch a *1 event, the last: put a = 1 at revision 2/ })
+      .locator('.call-result', { hasText: /watch a *1 event, the last: put a = 1 at revision 2/ })
       .waitFor();
-    await ask('stopKeeping');
-    await answered(page, /^c1: keep lease 7 no more *done$/);
+    await send('stopKeeping');
+    await waitForResult(page, /^c1: stop renewing lease 7 *done$/);
     await page.selectOption('.live-bar select', '10');
-    await page.getByRole('button', { name: 'Go on' }).click();
-    await page.locator('.answer', { hasText: /2 events, the last: delete a at revision 3/ }).waitFor();
+    await page.getByRole('button', { name: 'Resume' }).click();
+    await page.locator('.call-result', { hasText: /2 events, the last: delete a at revision 3/ }).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
-    await ask('stopKeeping');
-    await page.locator('.live', { hasText: 'makes no sense now' }).waitFor({ state: 'attached' });
+    await send('stopKeeping');
+    await page.locator('.live', { hasText: 'does not apply now' }).waitFor({ state: 'attached' });
     await page.locator('.lane-label', { hasText: 'n1' }).click({ button: 'right' });
     await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
     expect(await page.locator('#call-via').inputValue()).toBe('1');
     await page.keyboard.press('Enter');
-    await answered(page, /^c1: get a at n1 *= \(none\), after/);
-    // An empty key is refused by the form itself.
+    await waitForResult(page, /^c1: get a at n1 *= \(none\), after/);
+    // The form itself rejects an empty key.
     await page.keyboard.press('p');
     await page.fill('#call-key', '');
     await page.keyboard.press('Enter');
@@ -117,7 +117,7 @@ describePage('an empty cluster', (stage) => {
     await page.close();
   });
 
-  it('can be asked in the past of a run, as a fork', async () => {
+  it("can send a request in a recorded run's past, as a fork", async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=leader-isolated&seed=5&members=3&durationMs=4000`,
     );

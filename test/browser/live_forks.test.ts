@@ -7,9 +7,9 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { detcdHere } from '../cli/run_here.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
-import { runWords, specOf } from '../viz/page_model.ts';
+import { runParams, specOf } from '../viz/page_model.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('live runs and forks', (stage) => {
   const shownDigest = async (page: Page): Promise<string> =>
@@ -18,7 +18,7 @@ describePage('live runs and forks', (stage) => {
   const leaderLabel = (page: Page) => page.locator('.lane-label', { hasText: /leader t/ });
 
   async function finish(page: Page): Promise<void> {
-    await page.getByRole('button', { name: 'Finish and judge' }).click();
+    await page.getByRole('button', { name: `Finish and check` }).click();
     await page.waitForSelector('.live-bar', { state: 'detached' });
     await page.waitForSelector('.verdict.passed');
   }
@@ -45,11 +45,11 @@ describePage('live runs and forks', (stage) => {
     const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
     await leaderLabel(page).click({ button: 'right' });
     expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(
-      new RegExp(`^Do something to ${first}, now, at 1\\.5 s`),
+      new RegExp(`^Actions for ${first}, now, at 1\\.5 s`),
     );
     await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
     await page.waitForFunction(`document.querySelector('.live')?.textContent.startsWith('crash ${first}')`);
-    await page.getByRole('button', { name: 'Go on' }).click();
+    await page.getByRole('button', { name: 'Resume' }).click();
     await page.waitForFunction(
       `[...document.querySelectorAll('.lane-label')].some((label) => /leader t/.test(label.textContent) && !label.textContent.startsWith('${first}'))`,
     );
@@ -57,7 +57,7 @@ describePage('live runs and forks', (stage) => {
     await finish(page);
     const whole = await shownDigest(page);
 
-    // The address is a link to it: in Node the same run comes out, as the command line says.
+    // The URL now links to the run, and the CLI replays it with the same digest.
     expect(new URL(page.url()).hash).toMatch(/^#v=1&build=.*&iv=[\w-]+&digest=/);
     await page.keyboard.press('r');
     const trace = await save(page, 'Save the trace');
@@ -66,7 +66,7 @@ describePage('live runs and forks', (stage) => {
     expect(replayed.code).toBe(0);
     await page.keyboard.press('Escape');
 
-    // A fork in the past: before the crash, something else happens.
+    // Fork before the crash, with a different fault.
     const lanes = await page.locator('svg.overlay').first().boundingBox();
     const faults = await page.locator('.lane-label[data-lane="0"]').boundingBox();
     if (lanes === null || faults === null) throw new Error('no lanes');
@@ -74,7 +74,7 @@ describePage('live runs and forks', (stage) => {
     expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(/from [\d.]+ s on, as a fork/);
     await page.getByRole('menuitem', { name: 'partition into two halves' }).click();
     await page.getByLabel('Name of the fork').fill('split instead');
-    await page.getByText('nothing but what I do').click();
+    await page.getByText('only my own faults').click();
     await page.getByRole('button', { name: 'Run to the end' }).click();
     await page.waitForFunction(`document.querySelector('.facts code')?.textContent !== '${whole}'`);
     const forked = await shownDigest(page);
@@ -86,21 +86,21 @@ describePage('live runs and forks', (stage) => {
       same: true,
       found: forked,
     });
-    const scenario = readFileSync(await save(page, 'Save what was done as a scenario'), 'utf8');
-    expect(scenario).toMatch(/nemesis\.cutOneWay\(\[1\], \[2, 3\]\);/);
-    expect(readFileSync(await save(page, 'Save this very run'), 'utf8')).toContain(`digest ${forked}`);
+    const scenario = readFileSync(await save(page, 'Save the fault schedule as a scenario'), 'utf8');
+    expect(scenario).toMatch(/nemesis\.partitionOneWay\(\[1\], \[2, 3\]\);/);
+    expect(readFileSync(await save(page, 'Save this exact run'), 'utf8')).toContain(`digest ${forked}`);
 
-    // Both have the same past, and are compared with one click.
+    // Both runs share their past, and one click compares them.
     await page.getByRole('button', { name: 'Compare with the live run' }).click();
     await page.waitForSelector('.difference-text');
     const difference = (await page.locator('.difference-text').textContent()) ?? '';
     expect(Number(/Equal up to event ([\d,]+)/.exec(difference)?.[1]?.replaceAll(',', ''))).toBeGreaterThan(
       20,
     );
-    expect(difference).toMatch(/this run[\d.]+ s: fault: cut/);
+    expect(difference).toMatch(/this run[\d.]+ s: fault: partition/);
     await page.keyboard.press('d');
 
-    // The other one again, by name.
+    // Switch back to the first run by name.
     await page.keyboard.press('r');
     await page.getByRole('button', { name: 'Show the live run' }).click();
     await page.waitForFunction(`document.querySelector('.facts code')?.textContent === '${whole}'`);
@@ -108,7 +108,7 @@ describePage('live runs and forks', (stage) => {
     await page.close();
   });
 
-  it('are opened by their link, which says when it was made of another run', async () => {
+  it('open from their link, with a warning if the digest differs', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=leader-isolated&seed=5&members=3&durationMs=4000`,
     );
@@ -126,12 +126,12 @@ describePage('live runs and forks', (stage) => {
     expect(await wrong.page.locator('.link-mismatch').textContent()).toContain(digest);
     const cut = await stage.browser.open(link.replace(/iv=[\w-]+/, 'iv=eNoz'));
     await cut.page.waitForSelector('.error');
-    expect(await cut.page.locator('.error').textContent()).toContain('iv: expected a list of interventions');
+    expect(await cut.page.locator('.error').textContent()).toContain('iv: expected a fault schedule');
     expect([...errors, ...second.errors, ...wrong.errors, ...cut.errors]).toEqual([]);
     for (const each of [page, second.page, wrong.page, cut.page]) await each.close();
   });
 
-  it('are driven by the keyboard alone, and a run without one fault is a fork', async () => {
+  it('work with the keyboard alone, and removing a fault creates a fork', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#live=on&scenario=leader-isolated&seed=2&members=3`,
     );
@@ -165,7 +165,7 @@ describePage('live runs and forks', (stage) => {
     await page.close();
   });
 
-  it('begin in the middle of what is shown when nobody points at a moment', async () => {
+  it('start in the middle of the window if no time is selected', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=leader-isolated&seed=5&members=3&durationMs=4000`,
     );
@@ -182,26 +182,26 @@ describePage('live runs and forks', (stage) => {
     await page.close();
   });
 
-  it('look for the nearest passing run when one compares a violated one', async () => {
+  it('search for the nearest passing run when a failing one is compared', async () => {
     const scenario = findScenario('minority-partition') as EtcdScenario;
     const { info } = runScenario(
       withStoredFaults({ scenario, seed: '5', clients: 2, durationMs: 4500, bugs: ['local-reads'] }),
     );
-    const link = await runWords(specOf(info), info);
+    const link = await runParams(specOf(info), info);
     const { page, errors } = await stage.browser.open(`${stage.home}#${link.toString()}`);
     await page.waitForSelector('.verdict.violated');
     await page.keyboard.press('d');
     await page.waitForSelector('.difference-text');
-    expect(await page.locator('.difference-text').textContent()).toMatch(/this run[\d.]+ s: fault: cut/);
-    expect(await page.locator('.second-name').textContent()).toMatch(/^without cut /);
+    expect(await page.locator('.difference-text').textContent()).toMatch(/this run[\d.]+ s: fault: partition/);
+    expect(await page.locator('.second-name').textContent()).toMatch(/^without partition /);
     await page.keyboard.press('d');
     await page.keyboard.press('r');
-    expect(await page.locator('.fork-list li').nth(1).textContent()).toMatch(/without cut .* passed/);
+    expect(await page.locator('.fork-list li').nth(1).textContent()).toMatch(/without partition .* passed/);
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('stop looking for it when somebody does not want to wait', async () => {
+  it('can cancel the search for a passing run', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
@@ -210,8 +210,8 @@ describePage('live runs and forks', (stage) => {
     await page.locator('.work-doing', { hasText: /0 of \d tried/ }).waitFor();
     await page.getByRole('button', { name: 'Stop', exact: true }).click();
     await page.locator('.work-doing').waitFor({ state: 'hidden' });
-    expect(await page.locator('.work-words').isVisible()).toBe(false);
-    // Nothing is under way any more, so something else can be asked for.
+    expect(await page.locator('.work-error').isVisible()).toBe(false);
+    // The cancelled task no longer blocks a new one.
     await page.keyboard.press('d');
     await page.locator('.work-doing', { hasText: /0 of \d tried/ }).waitFor();
     expect(errors).toEqual([]);

@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { detcdIn } from '../cli/run_here.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const program = `setInterval(async () => {
   const response = await fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ=="}' });
@@ -39,7 +39,7 @@ export default {
   durationMs: 8000,
   *workload(client) {
     for (;;) {
-      yield* client.ask(1, { op: 'get' });
+      yield* client.request(1, { op: 'get' });
       yield* client.sleep(400);
     }
   },
@@ -103,14 +103,14 @@ describePage('a run of several services', (stage) => {
       /^process\/no-failure: .*\(worker\.mjs:5\)$/,
     );
     await page.getByRole('button', { name: /^Show it at / }).click();
-    expect(await page.locator('.sentence').innerText()).toContain('worker-');
+    expect(await page.locator('.event-description').innerText()).toContain('worker-');
 
     const find = async (query: string): Promise<string> => {
       await page.locator('.search-input').fill(query);
       await page.keyboard.press('Enter');
       return page.locator('.inspector').innerText();
     };
-    expect(await find('kind:intervene evict')).toContain('fault: evict the keys of cache');
+    expect(await find('kind:fault evict')).toContain('fault: evict the keys of cache');
     const follower = await find('node:store-2 kind:role');
     expect(follower).toContain('store-2 is follower of store-1 in term 7');
     expect(follower).not.toContain('commit index');
@@ -152,7 +152,7 @@ describePage('a run of several services', (stage) => {
     },
   );
 
-  it('refuses to run live what needs Node', () => {
+  it('refuses to run a scenario live if it needs Node', () => {
     stage.files.write(
       'reads.mjs',
       "import { hostname } from 'node:os';\nexport default { description: hostname() };",

@@ -4,14 +4,14 @@ import { expect, it, onTestFinished } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { exampleStore } from '../runtimes/callback/example.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const oneOfEach = allScenarios.filter(({ name }) =>
   ['multiraft-coordinators', 'redis-failover', 'swim-slow', 'zookeeper'].includes(name),
 );
 
-describePage('other systems in the page', (stage) => {
-  it.each(oneOfEach)('a link to $name has the digest that Node finds', async (scenario) => {
+describePage('other systems in the viewer', (stage) => {
+  it.each(oneOfEach)('a link to $name produces the same digest as Node', async (scenario) => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=${scenario.name}&seed=2&durationMs=4000`,
     );
@@ -23,11 +23,11 @@ describePage('other systems in the page', (stage) => {
     await page.close();
   });
 
-  it('one of one’s own runs live, and is offered nothing that only etcd can do', async () => {
+  it('a user’s own system runs live, without etcd-only actions', async () => {
     const server = spawn(process.execPath, ['bin/detcd.mjs', 'view', exampleStore().file]);
     onTestFinished(() => void server.kill());
-    const said = String(await once(server.stdout, 'data'));
-    const { page, errors } = await stage.browser.open(/http\S+/.exec(said)?.[0] ?? said);
+    const output = String(await once(server.stdout, 'data'));
+    const { page, errors } = await stage.browser.open(/http\S+/.exec(output)?.[0] ?? output);
     await page.locator('.stage').click({ button: 'right', position: { x: 300, y: 90 } });
     await page.getByRole('menuitem').first().waitFor();
     const offered = (await page.getByRole('menuitem').allTextContents()).join('\n');

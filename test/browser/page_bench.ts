@@ -17,25 +17,25 @@ import {
   measureZoom,
   memoryMb,
   percentile,
-} from './page_bars.ts';
+} from './page_metrics.ts';
 import { PageFiles } from './page_files.ts';
 
-/** Every bar of the page against what it measures here: the best of three rounds, each with a page of its own. */
+/** Each metric is the best of this many rounds, each in a fresh page. */
 const rounds = 3;
-/** Frames depend on all that the machine does meanwhile: of so many sweeps in a round, the median counts. */
+/** Frame times are noisy, so a round uses the median of this many zoom sweeps. */
 const sweeps = 3;
 const queries = ['type:append', 'node:n1 kind:deliver', 'key:x', 'drop:true t:1s..20s', 'leader'];
 
-interface Bar {
+interface Metric {
   readonly name: string;
   readonly unit: string;
   readonly bar: number;
   readonly values: number[];
 }
 
-const bar = (name: string, unit: string, most: number): Bar => ({ name, unit, bar: most, values: [] });
+const bar = (name: string, unit: string, most: number): Metric => ({ name, unit, bar: most, values: [] });
 
-const bars = {
+const metrics = {
   load: bar('load to first picture', 'ms', 1000),
   task: bar('longest task while loading', 'ms', 50),
   lines: bar('the same from JSON lines', 'ms', 5000),
@@ -46,7 +46,7 @@ const bars = {
   search: bar('search, the slowest of five', 'ms', 100),
   cone: bar('causal cone p95', 'ms', 50),
   memory: bar('memory', 'MB', 250),
-  // A frame of 60 a second is 16.7 ms; the rest is for the clock of the display.
+  // A frame at 60 Hz is 16.7 ms. The rest allows for jitter in the display clock.
   stage5: bar('stage, 5 machines, frame', 'ms', 17),
   stage51: bar('stage, 51 machines, frame', 'ms', 33.4),
 };
@@ -55,8 +55,8 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
   const { page } = await browser.open(home);
   const link = 'trace=traces/bench.detcd';
   const { loadMs, longestTaskMs } = await measureLoad(page, link);
-  bars.load.values.push(loadMs);
-  bars.task.values.push(longestTaskMs);
+  metrics.load.values.push(loadMs);
+  metrics.task.values.push(longestTaskMs);
   const frames: number[][] = [];
   // oxlint-disable-next-line no-await-in-loop
   for (let i = 0; i < sweeps; i++) frames.push(await measureZoom(page, durationNs));
@@ -65,21 +65,21 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
       frames.map((deltas) => percentile(deltas, share)),
       0.5,
     );
-  bars.zoom95.values.push(median(0.95));
-  bars.zoom99.values.push(median(0.99));
-  bars.seek.values.push(percentile(await measureSeeks(page, link, events, durationNs), 0.95));
-  bars.step.values.push(percentile(await measureSteps(page), 0.95));
-  bars.search.values.push(Math.max(...(await measureSearches(page, queries))));
-  bars.memory.values.push(await memoryMb(page));
-  // After the memory: what cones share is made by the first, and kept.
-  bars.cone.values.push(percentile(await measureCones(page, link, events), 0.95));
+  metrics.zoom95.values.push(median(0.95));
+  metrics.zoom99.values.push(median(0.99));
+  metrics.seek.values.push(percentile(await measureSeeks(page, link, events, durationNs), 0.95));
+  metrics.step.values.push(percentile(await measureSteps(page), 0.95));
+  metrics.search.values.push(Math.max(...(await measureSearches(page, queries))));
+  metrics.memory.values.push(await memoryMb(page));
+  // Measure cones after memory, because the first cone allocates a cache that is kept.
+  metrics.cone.values.push(percentile(await measureCones(page, link, events), 0.95));
   await page.close();
   const { page: other } = await browser.open(home);
-  bars.lines.values.push((await measureLoad(other, 'trace=traces/bench.jsonl.gz')).loadMs);
+  metrics.lines.values.push((await measureLoad(other, 'trace=traces/bench.jsonl.gz')).loadMs);
   await other.close();
   for (const [members, { values }] of [
-    [5, bars.stage5],
-    [51, bars.stage51],
+    [5, metrics.stage5],
+    [51, metrics.stage51],
   ] as const) {
     const { page: film } = await browser.open(home);
     values.push(await measureStage(film, `trace=traces/stage${members}.detcd&stage&t=3000000000`));
@@ -87,7 +87,7 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
   }
 }
 
-/** The run as the page and the command line export it: too long for one text. */
+/** Exports a run as JSON Lines. It returns a buffer, because the result is too long for one string. */
 function linesOf(run: ReturnType<typeof syntheticRun>): Buffer {
   return Buffer.concat([...jsonLines(run)].map((piece) => Buffer.from(piece)));
 }
@@ -124,12 +124,12 @@ async function main(): Promise<void> {
     await browser.close();
     await files.close();
   }
-  for (const { name, unit, bar: most, values } of Object.values(bars)) {
+  for (const { name, unit, bar: most, values } of Object.values(metrics)) {
     const best = Math.min(...values);
     const shown = `${best.toFixed(1)} ${unit}`.padStart(12);
     const all = values.map((value) => value.toFixed(1)).join(', ');
     process.stdout.write(
-      `${best <= most ? 'ok  ' : 'MISS'} ${name.padEnd(28)}${shown}  bar ${most} ${unit}  (${all})\n`,
+      `${best <= most ? 'ok  ' : 'MISS'} ${name.padEnd(28)}${shown}  target ${most} ${unit}  (${all})\n`,
     );
   }
 }

@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { type SyntheticOptions, syntheticRun } from '../viz/synthetic_trace.ts';
 
-/** Where the page was built; DETCD_PAGE names another folder. */
+/** The directory of the built viewer. DETCD_PAGE overrides it. */
 export const built = process.env['DETCD_PAGE'] ?? fileURLToPath(new URL('../../dist/viz/', import.meta.url));
 const placeholder = '__DETCD_TRACE__';
 const contentTypes: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.css': 'text/css',
 };
 
-/** The built page on a port of its own, and a folder for traces beside it. */
+/** Serves the built viewer and a temporary directory of traces on a free port. */
 export class PageFiles {
   readonly folder = mkdtempSync(join(tmpdir(), 'detcd-page-'));
   private server: Server | null = null;
@@ -56,7 +56,7 @@ export class PageFiles {
     return path;
   }
 
-  /** The standalone page with a run inside; returns its file:// address. */
+  /** Writes a standalone viewer with an embedded run, and returns its file:// URL. */
   standalone(name: string, options: Partial<SyntheticOptions>): string {
     const template = readFileSync(join(built, 'standalone.html'), 'utf8').split(placeholder);
     if (template.length !== 2)

@@ -1,18 +1,18 @@
 import type { Page } from 'playwright-core';
 import { drawn } from './browser.ts';
 
-/** One thing that a person can have before them. A new part of the page gets a line in the table below. */
+/** One state of the UI. Add an entry to `pageStates` for each new part of the viewer. */
 export interface PageState {
   readonly name: string;
-  /** The words after `#`. */
+  /** The URL fragment, without `#`. */
   readonly link: string;
-  /** Is there when the page has loaded. */
+  /** A selector that matches once the page has loaded. */
   readonly ready: string;
-  /** Pressed one after the other. */
+  /** Keys to press, in order. */
   readonly keys?: readonly string[];
-  /** Is there after them. */
+  /** A selector that matches after the keys were pressed. */
   readonly waitsFor?: string;
-  /** What keys alone can't do. */
+  /** Any further setup. */
   readonly act?: (page: Page) => Promise<void>;
 }
 
@@ -28,10 +28,10 @@ async function searchFor(page: Page, words: string): Promise<void> {
   await page.keyboard.press('Enter');
 }
 
-/** Every state of the page, for whoever checks something in each of them. */
+/** Every UI state, for checks that apply to all of them. */
 export const pageStates: readonly PageState[] = [
   { name: 'start page', link: '', ready: '.start .try a' },
-  { name: 'start page with an error', link: 'scenario=no-such-story', ready: '.error' },
+  { name: 'start page with an error', link: 'scenario=no-such-scenario', ready: '.error' },
   { name: 'run', link: trace, ready: '.facts' },
   { name: 'event of a member', link: `${trace}&sel=700`, ready: '.inspector.has-selection' },
   { name: 'violation', link: trace, ready: '.violation', keys: ['v'], waitsFor: '.inspector.has-selection' },
@@ -53,7 +53,7 @@ export const pageStates: readonly PageState[] = [
   { name: 'comparison', link: `${trace}&cmp=traces/other.detcd`, ready: '.difference-text' },
   { name: 'help', link: trace, ready: '.facts', keys: ['?'], waitsFor: 'dialog.help[open]' },
   { name: 'saving', link: trace, ready: '.facts', keys: ['x'], waitsFor: 'dialog.export[open]' },
-  { name: 'what can be done', link: scenario, ready: '.facts', keys: ['a'], waitsFor: '.act-menu' },
+  { name: 'action menu', link: scenario, ready: '.facts', keys: ['a'], waitsFor: '.act-menu' },
   {
     name: 'a fork',
     link: scenario,
@@ -80,18 +80,18 @@ export const pageStates: readonly PageState[] = [
     act: (page) => waitFor(page, '.live-bar'),
   },
   {
-    name: 'asking a client',
+    name: 'request form',
     link: 'live=on&seed=3',
     ready: '.live-bar',
     keys: ['p'],
     waitsFor: 'dialog.call-dialog[open]',
   },
   {
-    name: 'answered by a client',
+    name: 'request result',
     link: 'live=on&seed=3',
     ready: '.live-bar',
     keys: ['p', 'Enter'],
-    waitsFor: '.answer.ok',
+    waitsFor: '.call-result.ok',
   },
   {
     name: 'the end of a lesson',
@@ -124,7 +124,7 @@ export const pageStates: readonly PageState[] = [
   {
     name: 'a known bug',
     link: 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&bug=local-reads',
-    ready: '.story',
+    ready: '.bug-panel',
   },
   { name: 'report of a swarm', link: 'swarm=traces/results.jsonl', ready: '.dashboard' },
 ];
@@ -135,10 +135,10 @@ export function pageState(name: string): PageState {
   return found;
 }
 
-/** Brings a page that has just been opened with the state's link into the state. */
+/** Brings a page that was opened with the state's link into that state. */
 export async function enterState(page: Page, { ready, keys, waitsFor, act }: PageState): Promise<void> {
   await waitFor(page, ready);
-  // Keys answer to a run when it has been drawn.
+  // Keyboard shortcuts work only after the run has been drawn.
   await drawn(page);
   // oxlint-disable-next-line no-await-in-loop
   for (const key of keys ?? []) await page.keyboard.press(key);
@@ -147,7 +147,7 @@ export async function enterState(page: Page, { ready, keys, waitsFor, act }: Pag
   await drawn(page);
 }
 
-/** The address of a state under a page's address. */
+/** Returns the URL of a state. */
 export function addressOf(home: string, { link }: PageState, theme: 'light' | 'dark'): string {
   return `${home}?theme=${theme}${link === '' ? '' : `#${link}`}`;
 }

@@ -5,22 +5,25 @@ import pixelmatch from 'pixelmatch';
 import { PNG } from 'pngjs';
 
 /**
- * How much of a picture may differ: two in a thousand pixels, not counting those on the edges of shapes. Processors draw the edge
- * of a slanted line or an arc a little differently; a mark that is missing, moved or of another colour is more than that.
+ * The fraction of pixels that may differ, excluding antialiased edges, which vary between CPUs. A missing,
+ * moved or recoloured mark exceeds it.
  */
 const differentMax = 0.002;
-/** Of a pixel's colour, as pixelmatch counts: its own default, the smallest difference that is easily seen. */
+/** pixelmatch's default colour threshold per pixel. */
 const threshold = 0.1;
 
-/** What is wrong with a picture against its baseline, null for nothing. DETCD_UPDATE=1 makes it the baseline. */
+/**
+ * Compares a screenshot with its baseline, and returns the mismatch or null. DETCD_UPDATE=1 updates the
+ * baseline.
+ */
 export function differs(baseline: string, shot: Buffer): string | null {
   if (process.env['DETCD_UPDATE'] === '1') {
     mkdirSync(dirname(baseline), { recursive: true });
-    // Written anew without the alpha channel, which is opaque: that is smaller.
+    // Re-encode without the opaque alpha channel, to save space.
     writeFileSync(baseline, PNG.sync.write(PNG.sync.read(shot), { colorType: 2, deflateLevel: 9 }));
     return null;
   }
-  if (!existsSync(baseline)) return `${baseline} is missing: DETCD_UPDATE=1 makes it`;
+  if (!existsSync(baseline)) return `${baseline} is missing: run with DETCD_UPDATE=1 to create it`;
   const wanted = PNG.sync.read(readFileSync(baseline));
   const found = PNG.sync.read(shot);
   const { width, height } = wanted;

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('the page of a run', (stage) => {
   const link = 'trace=traces/small.detcd';
 
-  it('gives the inspector the width that one asks for, by pointer and by key', async () => {
+  it('resizes the inspector by pointer and by keyboard', async () => {
     stage.files.trace('small.detcd', { events: 5000 });
     const { page, errors } = await stage.browser.open(`${stage.home}#${link}`);
     const inspector = page.locator('.inspector');
@@ -23,7 +23,7 @@ describePage('the page of a run', (stage) => {
     await page.close();
   });
 
-  it('has a link to exactly what is seen, with what was searched for', async () => {
+  it('links to the exact view, including the search', async () => {
     stage.files.trace('small.detcd', { events: 5000 });
     const { page } = await stage.browser.open(`${stage.home}#${link}`);
     await page.fill('.search-input', 'node:n1 type:append');
@@ -41,10 +41,10 @@ describePage('the page of a run', (stage) => {
     await other.page.close();
   });
 
-  it('leaves nothing of a run in memory when another is opened', async () => {
+  it("releases a run's memory after leaving it", async () => {
     stage.files.trace('small.detcd', { events: 5000 });
     const { page } = await stage.browser.open(`${stage.home}#${link}`);
-    // `waitForSelector` would hold what it found.
+    // `waitForSelector` would keep a handle to the element, and so prevent GC.
     await page.locator('.facts').first().waitFor();
     await page.evaluate(`window.left = new WeakRef(document.querySelector('.timeline'))`);
     await page.evaluate(`location.hash = ''`);

@@ -4,15 +4,15 @@ import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn } from './browser.ts';
 import { differs } from './picture.ts';
 import { type Scene, scenesOf } from './scenes.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const folder = new URL('./scenes/', import.meta.url);
 const size = { width: 480, height: 280 };
 const run = { events: 20_000, seed: 7, members: 3, clients: 2 };
 
 /**
- * Letters look different wherever other fonts are installed, and the widths of labels decide where marks go. So texts have a width
- * that is counted, and are not drawn; and the lanes have a size that nothing around them decides.
+ * Fonts differ between machines, and label widths affect layout. So this script hides text, fakes its width
+ * and fixes the timeline's size.
  */
 const noLetters = `
   const proto = CanvasRenderingContext2D.prototype;
@@ -23,7 +23,7 @@ const noLetters = `
     .timeline .gutter *, svg text { visibility: hidden !important; }
     .tooltip { display: none !important; }\` })));`;
 
-describePage('the pictures of the lanes', (stage) => {
+describePage('screenshots of the lanes', (stage) => {
   beforeAll(async () => {
     await stage.browser.runFirst(noLetters);
     stage.files.trace('small.detcd', run);
@@ -48,7 +48,7 @@ describePage('the pictures of the lanes', (stage) => {
     ['light', 'dark'].map((theme) => ({ ...scene, theme })),
   );
 
-  it.each(scenes)('are as they were: $name, $theme', async (scene) => {
+  it.each(scenes)('match their baseline: $name, $theme', async (scene) => {
     const baseline = fileURLToPath(new URL(`${scene.name}-${scene.theme}.png`, folder));
     expect(differs(baseline, await shoot(scene, scene.theme))).toBeNull();
   });

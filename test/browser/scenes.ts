@@ -1,18 +1,18 @@
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 
-/** One picture of the lanes that must stay as it is. */
+/** One view of the lanes that is compared with a baseline screenshot. */
 export interface Scene {
   readonly name: string;
   readonly trace: 'small' | 'big';
-  /** The words of the link beside the trace. */
+  /** The URL parameters besides `trace`. */
   readonly link: string;
   readonly keys: readonly string[];
 }
 
 const ms = 1e6;
 
-/** The scenes of a run: each of the four levels of detail, and each thing that is drawn over them. */
+/** Returns a scene for each of the four levels of detail and for each overlay. */
 export function scenesOf({ trace }: RunFile): readonly Scene[] {
   const from = (event: number, kind: number): number => {
     for (let at = event; at < trace.length; at++) if (trace.kinds[at] === kind) return at;

@@ -1,14 +1,14 @@
 import { beforeAll, expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-describePage('single keys as commands', (stage) => {
+describePage('single-character shortcuts', (stage) => {
   beforeAll(() => {
     stage.files.trace('small.detcd', {});
   });
 
-  it('can be turned off, also for the next page, and on again', async () => {
+  it('can be turned off, stay off in a new page, and can be turned on again', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd`);
     await page.waitForSelector('.facts');
     await page.keyboard.press('?');
@@ -23,7 +23,7 @@ describePage('single keys as commands', (stage) => {
     await second.page.keyboard.press('b');
     await drawn(second.page);
     expect(await second.page.locator('.event-table').isVisible()).toBe(false);
-    // What is no letter works all the same.
+    // Buttons and non-character keys still work.
     await second.page.getByRole('button', { name: 'Keys and legend (?)' }).click();
     await second.page.locator('#single-keys').check();
     await second.page.keyboard.press('Escape');

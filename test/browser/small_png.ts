@@ -4,7 +4,7 @@ import { PNG } from 'pngjs';
 const colorsMax = 256;
 const signature = [0x89, 0x50, 0x4e, 0x47, 0x0d, 0x0a, 0x1a, 0x0a];
 
-/** A screenshot with a palette, for documents: a quarter of its size, and hardly to be told from it. Fully opaque. */
+/** Converts a screenshot to an opaque 256-colour PNG for the docs, at about a quarter of the size. */
 export function smallPng(shot: Buffer): Buffer {
   const { width, height, data } = PNG.sync.read(shot);
   const palette = paletteOf(data);
@@ -18,14 +18,14 @@ export function smallPng(shot: Buffer): Buffer {
         place = nearest(palette, color);
         places.set(color, place);
       }
-      // The first byte of a row says that it is not filtered.
+      // Each row starts with a filter byte, which stays 0 (no filter).
       rows[y * (width + 1) + 1 + x] = place;
     }
   }
   const header = Buffer.alloc(13);
   header.writeUInt32BE(width, 0);
   header.writeUInt32BE(height, 4);
-  // Eight bits, by palette.
+  // Bit depth 8, indexed colour.
   header.set([8, 3, 0, 0, 0], 8);
   const colors = Buffer.from(palette.flatMap((color) => [color >> 16, (color >> 8) & 255, color & 255]));
   return Buffer.concat([
@@ -41,7 +41,10 @@ function colorAt(data: Buffer, at: number): number {
   return ((data[at] as number) << 16) | ((data[at + 1] as number) << 8) | (data[at + 2] as number);
 }
 
-/** Half of it are the colours that are there most often; the others are those that differ most from what there is already. */
+/**
+ * Fills half of the palette with the most frequent colours, and the rest with those farthest from the ones
+ * chosen.
+ */
 function paletteOf(data: Buffer): number[] {
   const counts = new Map<number, number>();
   for (let at = 0; at < data.length; at += 4) {

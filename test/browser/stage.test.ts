@@ -3,18 +3,21 @@ import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
-import { measureStage, measureZoom } from './page_bars.ts';
-import { describePage } from './page_stage.ts';
+import { measureStage, measureZoom } from './page_metrics.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
 
-/** What a reader of a phone would miss: type under 11 pixels, machines that touch, buttons of the lesson that are covered or out of sight. */
+/**
+ * Finds problems on a phone: text under 11 pixels, overlapping machines, and lesson buttons that are covered
+ * or off screen.
+ */
 async function hardToRead(page: Page): Promise<string[]> {
   await page.waitForSelector('.ring-machines circle:visible');
   await drawn(page);
   return page.evaluate(`(() => {
     const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => each.getBoundingClientRect().width > 0);
-    const small = all('.ring-words text').filter((text) => text.getAttribute('font-size') * text.getScreenCTM().a < 11);
+    const small = all('.ring-labels text').filter((text) => text.getAttribute('font-size') * text.getScreenCTM().a < 11);
     const discs = all('.ring-machines circle');
     const apart = (a, b) => Math.hypot(a.cx.baseVal.value - b.cx.baseVal.value, a.cy.baseVal.value - b.cy.baseVal.value);
     const touching = discs.filter((a) => discs.some((b) => a !== b && apart(a, b) < 2 * a.r.baseVal.value));
@@ -26,7 +29,7 @@ async function hardToRead(page: Page): Promise<string[]> {
   })()`);
 }
 
-/** Of the thread's own time during `work`, which a busy machine does not change. */
+/** Returns a metric's share of the main thread's CPU time during `work`. Machine load does not affect it. */
 async function shareOf(metric: string, page: Page, work: () => Promise<unknown>): Promise<number> {
   const session = await page.context().newCDPSession(page);
   await session.send('Performance.enable', { timeDomain: 'threadTicks' });
@@ -40,7 +43,7 @@ describePage('the stage on a phone', (stage) => {
   it.each([
     ['en', 'light'],
     ['zh', 'dark'],
-  ])('has type that can be read, and the way on in sight: %s, %s', async (lang, theme) => {
+  ])('has legible text and visible lesson buttons: %s, %s', async (lang, theme) => {
     const { page, errors } = await stage.browser.open('about:blank', { reducedMotion: 'reduce' });
     await page.setViewportSize({ width: 390, height: 844 });
     await page.goto(`${stage.home}?lang=${lang}&theme=${theme}`);
@@ -53,7 +56,7 @@ describePage('the stage on a phone', (stage) => {
       }
       await page.locator('.lesson-turn a').click();
     }
-    // With five logs, the second of two runs, and outside of a lesson.
+    // Also check five logs, the second of two runs, and the stage outside a lesson.
     for (const link of ['lesson=figure-8&step=2', 'lesson=prevote&step=3', 'live=on&members=5&stage']) {
       await page.goto(`${stage.home}?lang=${lang}#${link}`);
       await page.reload();
@@ -73,15 +76,15 @@ describePage('the stage', (stage) => {
     await page.getByRole('menuitem', { name: /^kill/ }).click();
     await page.waitForSelector('.ring-machines [aria-label*="down"]');
     for (const words of ['vote?', 'vote yes', 'leader'])
-      await page.waitForFunction(`document.querySelector('.ring-words').textContent.includes('${words}')`);
+      await page.waitForFunction(`document.querySelector('.ring-labels').textContent.includes('${words}')`);
     expect(await accessProblems(page)).toEqual([]);
-    await page.getByRole('button', { name: /^Lanes again/ }).click();
+    await page.getByRole('button', { name: /^Back to the lanes/ }).click();
     expect(await page.locator('.pair').isVisible()).toBe(true);
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('explains its marks, and the menu of a machine leaves it in sight', async () => {
+  it("has a legend, and a machine's menu does not cover the machine", async () => {
     const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
       reducedMotion: 'reduce',
     });
@@ -110,7 +113,7 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('has a headline of two lines on a phone, and no controls on paper', async () => {
+  it('has a two-line headline on a phone, and prints without controls', async () => {
     const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
       reducedMotion: 'reduce',
     });
@@ -128,7 +131,7 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('fits the window with all its controls, and gives way to the table', async () => {
+  it('fits the window with all its controls, and closes when the table opens', async () => {
     const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
       reducedMotion: 'reduce',
     });
@@ -152,7 +155,7 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('a link that is pulled gets slower, and one that is clicked has its menu', async () => {
+  it('dragging a link delays it, and clicking one opens its menu', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on&stage`, {
       reducedMotion: 'reduce',
     });
@@ -175,41 +178,41 @@ describePage('the stage', (stage) => {
     await page.mouse.move(middleX + 60, middleY);
     await page.mouse.up();
     await page.getByRole('button', { name: 'Play' }).click();
-    await page.waitForFunction(`document.querySelector('.ring-words').textContent.includes('120 ms')`);
+    await page.waitForFunction(`document.querySelector('.ring-labels').textContent.includes('120 ms')`);
     await page.mouse.click(middleX, middleY);
     await page.getByRole('menuitem', { name: 'delay by 200 ms' }).waitFor();
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('of other systems has no roles that they lack, calls in words, and no word upon another', async () => {
+  it('for other systems shows only roles that they have, short call labels, and no overlapping labels', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=gossip`, { reducedMotion: 'reduce' });
-    const words = page.locator('figure:first-child .ring-words text');
+    const words = page.locator('figure:first-child .ring-labels text');
     await page.waitForSelector('.ring-machines circle');
     expect((await words.allTextContents()).filter((text) => /follower|running/.test(text))).toEqual(
       Array(4).fill('running'),
     );
     await page.goto(`${stage.home}?next#lesson=zookeeper&step=2`);
     await page.waitForSelector('.ring-machines circle');
-    const said = await words.allTextContents();
-    expect(said).toContain('sync');
-    // Both are held at the same place.
-    expect(said.filter((text) => /^(?:propos\w+|commit)$/.test(text))).toHaveLength(1);
+    const texts = await words.allTextContents();
+    expect(texts).toContain('sync');
+    // Two held messages are at the same position, so only one gets a label.
+    expect(texts.filter((text) => /^(?:propos\w+|commit)$/.test(text))).toHaveLength(1);
     await page.close();
   });
 
-  it('has no styles that are worked out again for the whole page while the lanes are zoomed', async () => {
+  it('has no styles that force page-wide style recalculation while the lanes zoom', async () => {
     stage.files.trace('zoomed.detcd', { events: 8000 });
-    // The start page has the stage's styles, and they stay.
+    // The start page loads the stage's styles, and they stay loaded.
     const { page } = await stage.browser.open(stage.home);
-    await page.waitForSelector('.door');
+    await page.waitForSelector('.entry-card');
     await page.evaluate(`location.hash = 'trace=traces/zoomed.detcd'`);
     await page.waitForSelector('.facts');
     expect(await shareOf('RecalcStyleDuration', page, () => measureZoom(page, 1e10, 60))).toBeLessThan(0.15);
     await page.close();
   });
 
-  it('does not set all its words anew in each frame', async () => {
+  it('does not lay out all its text again in each frame', async () => {
     stage.files.trace('played.detcd', { events: 20_000, members: 5 });
     const link = 'trace=traces/played.detcd&stage&t=0';
     const { page } = await stage.browser.open(`${stage.home}#${link}`);
@@ -218,7 +221,7 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('in a lesson it knows no more than was answered, and keys answer', async () => {
+  it('in a lesson shows nothing past the open question, and accepts answers by keyboard', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=election`, {
       reducedMotion: 'reduce',
     });
@@ -231,10 +234,10 @@ describePage('the stage', (stage) => {
       0,
       false,
     ]);
-    // The scenario's sentence tells how the story ends.
+    // The scenario's description would give away the ending.
     expect(await page.locator('.run-name p').isVisible()).toBe(false);
     expect(await page.locator('.run').innerText()).not.toMatch(/pre-|lesson-/);
-    await page.getByRole('button', { name: /^Lanes again/ }).click();
+    await page.getByRole('button', { name: /^Back to the lanes/ }).click();
     expect(await page.locator('.run').innerText()).not.toMatch(/pre-/);
     await page.locator('.to-stage').click();
     await page.locator('.lesson').focus();
@@ -248,13 +251,13 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('in a lesson no name of a run, no finding of a checker and no result of a call comes before the answer', async () => {
+  it('in a lesson hides the scenario name, violations and results until the answer', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=read-index&step=4`, {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector('.choice:enabled');
     await page.waitForSelector('.ring-machines circle');
-    expect(`${await page.title()} ${await page.locator('body').innerText()}`).not.toMatch(/bug-|no answer/);
+    expect(`${await page.title()} ${await page.locator('body').innerText()}`).not.toMatch(/bug-|no response/);
     await page.evaluate(`document.querySelector('.tooltip').hidden = false`);
     expect(await page.locator('.tooltip').isVisible()).toBe(false);
     await page.evaluate(`location.hash = 'lesson=figure-8&step=4'`);
@@ -265,7 +268,7 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
-  it('takes a beginner to a majority with one key, and shows no word of the trade that was not explained', async () => {
+  it('takes a beginner through five lessons with one key, and shows no undefined term', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=agree`, {
       reducedMotion: 'reduce',
     });
@@ -278,13 +281,13 @@ describePage('the stage', (stage) => {
       ['A term', 2, /majority/],
       ['A majority', 3, unknown],
     ] as const;
-    for (const [title, steps, untold] of lessons) {
+    for (const [title, steps, notYetTaught] of lessons) {
       await page.getByRole('heading', { name: title, exact: true, level: 2 }).waitFor();
       for (let turn = 0; turn < 2 * steps; turn++) {
         await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
         await page.waitForSelector('.ring-machines circle');
         const text = await page.locator('.run').innerText();
-        expect([unknown.exec(text)?.[0], untold.exec(text)?.[0]], text).toEqual([undefined, undefined]);
+        expect([unknown.exec(text)?.[0], notYetTaught.exec(text)?.[0]], text).toEqual([undefined, undefined]);
         expect((await page.locator('.lesson-next').boundingBox())?.y).toBeLessThan(690);
         await page.keyboard.press('PageDown');
       }

@@ -6,26 +6,26 @@ import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 import { differs } from './picture.ts';
 
 const folder = new URL('./scenes/', import.meta.url);
 const size = { width: 480, height: 300 };
 
-/** Letters look different wherever other fonts are installed, so they are not drawn; and nothing around the picture decides its size. */
+/** Fonts differ between machines, so this script hides text. It also fixes the picture's size. */
 const noLetters = `addEventListener('DOMContentLoaded', () => document.head.append(Object.assign(document.createElement('style'), { textContent: \`
   .ring-view { contain: none !important; }
   .ring-pictures { position: fixed; inset: 0 auto auto 0; z-index: 100; width: ${size.width}px; height: ${size.height}px; background: var(--bg); }
   figcaption { display: none; }
   svg text { visibility: hidden; }\` })));`;
 
-/** Made up, so that the pictures stay when the simulator changes. */
+/** Synthetic runs, so that changes to the simulator do not affect the baselines. */
 const runs = {
   five: syntheticRun({ events: 20_000, seed: 7, members: 5, clients: 2 }),
   many: syntheticRun({ events: 20_000, seed: 7, members: 15, clients: 3 }),
 };
 
-/** A little after the first event of a kind, and of a type of message. */
+/** Returns a link to `ms` after the first event of a kind and, optionally, a message type. */
 function after(kind: number, ms: number, type?: MessageTypeName, run: keyof typeof runs = 'five'): string {
   const { trace } = runs[run];
   const isMeant = (event: number): boolean =>
@@ -50,14 +50,14 @@ const scenes = [
   { name: 'pair', theme: 'dark', link: 'lesson=prevote&shown' },
 ];
 
-describePage('the pictures of the stage', (stage) => {
+describePage('screenshots of the stage', (stage) => {
   beforeAll(async () => {
     await stage.browser.runFirst(noLetters);
     for (const [name, run] of Object.entries(runs))
       stage.files.write(`${name}.detcd`, gzipSync(encodeRunFile(run)));
   });
 
-  it.each(['light', 'dark'])('are as they were, five in the %s theme', async (theme) => {
+  it.each(['light', 'dark'])('match their baselines, five in the %s theme', async (theme) => {
     const { page } = await stage.browser.open(`${stage.home}?theme=${theme}#lessons`, {
       reducedMotion: 'reduce',
     });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { accessProblems, focusOrder } from './access.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('the start page', (stage) => {
   it.each([
@@ -9,7 +9,7 @@ describePage('the start page', (stage) => {
     [1280, 'dark'],
     [400, 'dark'],
   ])(
-    'has four doors first in the order of Tab, and nothing is cut off, at %i px, %s',
+    'has its four entry points first in tab order, and nothing is clipped, at %i px, %s',
     async (width, theme) => {
       const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`);
       await page.setViewportSize({ width, height: 800 });
@@ -21,7 +21,7 @@ describePage('the start page', (stage) => {
         'I have a failure',
         'I have a swarm\u2019s report',
       ]);
-      const last = await page.locator('.door').last().boundingBox();
+      const last = await page.locator('.entry-card').last().boundingBox();
       expect((last?.y ?? 800) + (last?.height ?? 0)).toBeLessThan(800);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
       expect(await accessProblems(page)).toEqual([]);
@@ -30,7 +30,7 @@ describePage('the start page', (stage) => {
     },
   );
 
-  it('leads a teacher to the lessons in one click, and finds stories by words', async () => {
+  it('links to the lessons, and searches scenarios by keyword', async () => {
     const { page } = await stage.browser.open(stage.home);
     await page.waitForSelector('.try a');
     const all = await page.locator('.try li').count();
@@ -38,24 +38,24 @@ describePage('the start page', (stage) => {
     const found = await page.locator('.try li').count();
     expect(found).toBeGreaterThan(0);
     expect(found).toBeLessThan(all);
-    await page.locator('.door').nth(1).click();
+    await page.locator('.entry-card').nth(1).click();
     await page.waitForSelector('.lesson-card');
     expect(await page.locator('.lesson-card').count()).toBe(22);
     expect(await accessProblems(page)).toEqual([]);
     await page.close();
   });
 
-  it('that is left before its stories have come starts no cluster beside the trace that is loading', async () => {
+  it('does not start its animation if the user leaves before the scenarios load', async () => {
     stage.files.trace('next.detcd', { events: 2000 });
     const { page, errors, requests } = await stage.browser.open('about:blank');
     const left = page.waitForSelector('.run');
     await page.route('**/run_worker*', async (route) => {
       await left;
-      // Its worker may be gone by now.
+      // The worker may have been terminated by now.
       await route.continue().catch(() => undefined);
     });
     await page.goto(stage.home);
-    await page.waitForSelector('.door');
+    await page.waitForSelector('.entry-card');
     await page.evaluate(`location.hash = 'trace=traces/next.detcd'`);
     await left;
     await page.waitForTimeout(3000);
@@ -64,13 +64,13 @@ describePage('the start page', (stage) => {
     await page.close();
   });
 
-  it('has a live cluster behind its headline, which rests for who wants less motion and ends when a beginner goes in', async () => {
+  it('animates a live cluster, which respects reduced motion and stops on navigation', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.waitForSelector('.behind [aria-label*="decides"]');
     await page.getByRole('button', { name: 'Play', exact: true }).click();
     await page.waitForSelector('.behind [aria-label*="x = 1"]');
     await page.getByRole('button', { name: 'Pause', exact: true }).click();
-    await page.locator('.door').first().click();
+    await page.locator('.entry-card').first().click();
     await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
     await expect
       .poll(() => page.workers().filter((each) => each.url().includes('run_worker')), { timeout: 30_000 })

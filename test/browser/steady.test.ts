@@ -1,26 +1,26 @@
 import { expect, it } from 'vitest';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
-describePage('the page keeps what it shows in its place', (stage) => {
-  it('a live run: its numbers go on, a long value stays inside, and a reload asks once something was done', async () => {
+describePage('layout stability', (stage) => {
+  it('a live run updates its statistics, wraps long values, and confirms a reload after a change', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on`);
-    const isAsked = (): Promise<boolean> =>
+    const confirmsUnload = (): Promise<boolean> =>
       page.evaluate(`!dispatchEvent(new Event('beforeunload', { cancelable: true }))`);
     await page.waitForSelector('.live-bar');
     const counts = await page.locator('.counts').textContent();
-    expect(await isAsked()).toBe(false);
+    expect(await confirmsUnload()).toBe(false);
     await page.keyboard.press('p');
     await page.fill('#call-key', 'k'.repeat(120));
     await page.fill('#call-value', 'v'.repeat(400));
     await page.keyboard.press('Enter');
-    await page.locator('.answer.ok').click();
+    await page.locator('.call-result.ok').click();
     await page.waitForSelector('.inspector.has-selection');
     const tooWide = await page.evaluate(`[...document.querySelectorAll('.inspector, .inspector *')]
       .filter((each) => each.scrollWidth > each.clientWidth + 1 && each.clientWidth > 1 && getComputedStyle(each).textOverflow !== 'ellipsis')
       .map((each) => each.tagName + '.' + each.className)`);
     expect.soft(tooWide).toEqual([]);
     expect.soft(await page.locator('.counts').textContent()).not.toBe(counts);
-    expect.soft(await isAsked()).toBe(true);
+    expect.soft(await confirmsUnload()).toBe(true);
     const colors = await page.evaluate<string[]>(
       `[...document.querySelectorAll('.legend .term-solid')].map((each) => getComputedStyle(each).fill)`,
     );
@@ -29,16 +29,16 @@ describePage('the page keeps what it shows in its place', (stage) => {
     await page.close();
   });
 
-  it('a red run opens with what led to it, and that stays while one goes from cause to cause', async () => {
+  it('a failing run opens with its causes, which stay visible while the user steps through them', async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
     await causes.filter({ hasText: 'does not know it' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
-      /The network is cut.*is leader in term 8, and n2 does not know it.*n2 answers, still as leader of term 7/s,
+      /The network is partitioned.*is leader in term 8, and n2 does not know it.*n2 responds, still as leader of term 7/s,
     );
-    expect(await page.locator('.inspector .sentence').first().textContent()).toMatch(/is leader in term 8/);
+    expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(/is leader in term 8/);
     expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);
@@ -46,7 +46,7 @@ describePage('the page keeps what it shows in its place', (stage) => {
     await page.close();
   });
 
-  it('the start page does not move when the stories arrive', async () => {
+  it('the start page does not shift when the scenarios load', async () => {
     const { page } = await stage.browser.open('about:blank');
     await page.setViewportSize({ width: 1920, height: 1080 });
     const { promise: seen, resolve } = withResolver();
@@ -55,14 +55,14 @@ describePage('the page keeps what it shows in its place', (stage) => {
       await route.continue();
     });
     await page.goto(stage.home);
-    const door = await page.waitForSelector('.door');
-    const before = await door.boundingBox();
-    await door.focus();
+    const card = await page.waitForSelector('.entry-card');
+    const before = await card.boundingBox();
+    await card.focus();
     expect(await page.locator('.try a').count()).toBe(0);
     resolve();
     await page.waitForSelector('.try a');
-    expect(await page.locator('.door').first().boundingBox()).toEqual(before);
-    expect(await page.evaluate('document.activeElement.className')).toContain('door');
+    expect(await page.locator('.entry-card').first().boundingBox()).toEqual(before);
+    expect(await page.evaluate('document.activeElement.className')).toContain('entry-card');
     await page.close();
   });
 });

@@ -55,7 +55,7 @@ const failed: SwarmResult = {
   ],
 };
 
-/** The file of a small swarm: a run that passed, one that failed, and one of a planted bug. */
+/** Returns the results file of a small swarm: two passing runs, one failure and one detected canary. */
 export function swarmResults(): string {
   const runs = [
     passed,

@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { type TestBrowser, drawn } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 describePage('search and the table of events', (stage) => {
   beforeAll(() => {
@@ -14,7 +14,7 @@ describePage('search and the table of events', (stage) => {
     return opened;
   }
 
-  it('walks the hits by keys and says which of how many', async () => {
+  it('steps through the hits by keyboard and shows the position', async () => {
     const { page, errors } = await open();
     await page.keyboard.press('/');
     await page.keyboard.type('kind:role leader');
@@ -36,7 +36,7 @@ describePage('search and the table of events', (stage) => {
     await page.close();
   });
 
-  it('shows the selected event among its neighbours and only rows in sight', async () => {
+  it('scrolls to the selected event and renders only visible rows', async () => {
     const { page, errors } = await open('&sel=6000');
     await page.keyboard.press('b');
     const selected = page.locator('.table-row.selected');
@@ -55,7 +55,7 @@ describePage('search and the table of events', (stage) => {
     await page.close();
   });
 
-  it('narrows to a kind, whose arguments become columns, and to what was found', async () => {
+  it('filters by kind, with its arguments as columns, and by search hits', async () => {
     const { page, errors } = await open();
     await page.keyboard.press('b');
     await page.selectOption('.table-bar select >> nth=1', { label: 'vote' });
@@ -74,18 +74,18 @@ describePage('search and the table of events', (stage) => {
     await page.close();
   });
 
-  it('opens a link to a view, and moves without loading again for another', async () => {
+  it('opens a link to a view, and follows another without reloading the trace', async () => {
     const { page, errors, requests } = await open('&from=1000000000&to=1100000000&sel=500');
     expect(await page.locator('.inspector .head').textContent()).toContain('event 500');
-    // The page fetches more of its own code when it is idle, whenever that is.
+    // Ignore assets: the viewer preloads more code at an unpredictable time.
     const loads = (): string[] => requests.filter((url) => !url.includes('/assets/'));
-    const asked = loads();
-    expect(asked.join()).toContain('.detcd');
+    const loaded = loads();
+    expect(loaded.join()).toContain('.detcd');
     await page.evaluate(`location.hash = location.hash.replace('sel=500', 'sel=501')`);
     await page.waitForFunction(
       `document.querySelector('.inspector .head').textContent.includes('event 501')`,
     );
-    expect(loads()).toEqual(asked);
+    expect(loads()).toEqual(loaded);
     expect(errors).toEqual([]);
     await page.close();
   });

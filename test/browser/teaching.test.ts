@@ -8,7 +8,7 @@ import { PNG } from 'pngjs';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const still = { reducedMotion: 'reduce' } as const;
 
@@ -23,13 +23,13 @@ async function saved(page: Page, kind: string): Promise<Buffer> {
   return readFileSync(await download.path());
 }
 
-/** The share of pixels that a person would tell apart. */
+/** Returns the fraction of colour channels that differ visibly. */
 function unlike(one: Uint8Array, other: Uint8Array): number {
   return one.filter((channel, at) => Math.abs(channel - (other[at] as number)) > 64).length / one.length;
 }
 
-describePage('for those who teach', (stage) => {
-  it('a presenter has large type and no tools from lesson to lesson, and notes that the audience does not see', async () => {
+describePage('teaching features', (stage) => {
+  it('presentation mode persists across lessons, with separate speaker notes', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=majority&step=3`, still);
     const size = (): Promise<number> =>
       page.evaluate(`parseFloat(getComputedStyle(document.querySelector('.lesson')).fontSize)`);
@@ -65,10 +65,10 @@ describePage('for those who teach', (stage) => {
     await page.close();
   });
 
-  it('a link and its QR code lead to this very moment, say that they were copied, and fit into a frame', async () => {
+  it('a link and its QR code open the exact moment, confirm copying, and work embedded', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#scenario=lesson-election&seed=1`, still);
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
-    // It is there for a moment only: a slow machine could look too late.
+    // Observe the confirmation, because it may vanish before a slow machine checks for it.
     await page.evaluate(`new MutationObserver(() => { window.wasSeen ||= document.querySelector('.copied')?.checkVisibility(); })
       .observe(document.body, { childList: true, subtree: true })`);
     await page.getByRole('button', { name: /^Copy a link/ }).click();
@@ -105,14 +105,14 @@ describePage('for those who teach', (stage) => {
     await page.close();
   });
 
-  it('a beginner’s lesson in a frame has no logs left on its stage', async () => {
+  it('an embedded beginner lesson shows no logs on its stage', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=leader&embed`, still);
     await page.locator('.ring-news', { hasText: 'becomes leader' }).waitFor();
     expect(await page.locator('.ring-logs rect').count()).toBe(0);
     await page.close();
   });
 
-  it('the clip of a live run is of what has just been seen', async () => {
+  it('the clip of a live run defaults to the preceding seconds', async () => {
     const { page } = await stage.browser.open(`${stage.home}#live=on&members=3&stage`);
     await page.waitForFunction(`document.querySelector('.ring-bar input')?.valueAsNumber > 1000`);
     await page.getByRole('button', { name: /^Share/ }).click();
@@ -121,7 +121,7 @@ describePage('for those who teach', (stage) => {
     await page.close();
   });
 
-  it('a moment is saved as SVG and PNG, and a passage as a GIF that ends with the same picture', async () => {
+  it('exports a moment as SVG and PNG, and a clip as a GIF that ends with the same picture', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&shown&theme=dark`, still);
     await page.getByRole('button', { name: /^Share/ }).click();
     expect(await page.getByRole('textbox', { name: 'Link' }).inputValue()).toMatch(
@@ -132,7 +132,7 @@ describePage('for those who teach', (stage) => {
     const from = page.getByRole('spinbutton', { name: /from second/ });
     await from.fill('9');
     await page.getByRole('button', { name: 'Save as GIF' }).click();
-    await page.getByText(/^Not saved: a clip goes from an earlier/).waitFor();
+    await page.getByText(/^Not saved: a clip must start before it ends/).waitFor();
     await from.fill('1.7');
     const gif = new GifReader(await saved(page, 'GIF'));
     expect([gif.width, png.width]).toEqual([880, 1760]);
@@ -151,9 +151,9 @@ describePage('for those who teach', (stage) => {
     await page.close();
   });
 
-  it('one file has the lessons and the simulator, and asks for nothing', async () => {
+  it('the offline file has the lessons and the simulator, and makes no requests', async () => {
     const { page, errors, requests } = await stage.browser.open(`${stage.home}#lessons`, still);
-    // As `detcd view FILE` serves it.
+    // Serve the worker as `detcd view FILE` does.
     await page.route('**/run_worker-*', async (route) => {
       await route.fulfill({ body: `import '/with_own.js';${await (await route.fetch()).text()}` });
     });

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn, laneColors, lanePixels, longTasks, type TestBrowser } from './browser.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const small = { events: 12_000, seed: 7 };
 
@@ -21,7 +21,7 @@ describePage('the timeline page', (stage) => {
     return opened;
   }
 
-  it('invites without a trace and opens one by the file input', async () => {
+  it('shows the start page without a trace, and opens one from the file input', async () => {
     const { page, errors } = await stage.browser.open(stage.home);
     expect(await page.locator('h1').textContent()).toContain('Watch machines agree');
     await page.setInputFiles('input[type=file]', stage.files.trace('picked.detcd', small));
@@ -34,7 +34,7 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it('keeps the name of the run readable beside a violation with a long name', async () => {
+  it("keeps the run's name readable next to a long violation id", async () => {
     const { page } = await openSmall();
     await page.evaluate(`document.querySelector('.verdict span:last-child').textContent =
       "violated: raft/commit-quorum + 1"`);
@@ -69,7 +69,7 @@ describePage('the timeline page', (stage) => {
     await page.waitForSelector('.run');
     await drawn(page);
     expect(await laneColors(page)).toBeGreaterThan(20);
-    // What the page fetches on demand elsewhere is inside as well.
+    // Lazily loaded modules are inlined too.
     await page.keyboard.press('?');
     await page.waitForSelector('dialog.help[open] .keys');
     await page.keyboard.press('Escape');
@@ -83,16 +83,16 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it('shows a long file before it is verified, and takes it back if it is not what it says', async () => {
+  it('shows a large file before verifying it, and closes it if verification fails', async () => {
     const { page, errors } = await stage.browser.open(stage.home);
     const run = syntheticRun({ events: 250_000 });
     const bytes = encodeRunFile(run);
     const choose = (name: string, file: Uint8Array): Promise<void> =>
       page.setInputFiles('input[aria-label="Trace file"]', stage.files.write(name, file));
-    // The first event's kind becomes one that there is not.
+    // Corrupt the first event's kind.
     await choose('damaged.detcd', bytes.with(24 + new DataView(bytes.buffer).getUint32(12, true), 255));
     expect(await page.locator('.error').textContent()).toContain('damaged in section "kinds"');
-    // Here the page is the first to object, and the checksum knows better.
+    // Parsing fails first here, and the more precise checksum error then replaces its message.
     const fault = Buffer.from(bytes).indexOf('"kind":"crash"');
     await choose('misspelt.detcd', bytes.with(fault + '"kind":"'.length, 120));
     await page.waitForFunction(
@@ -102,7 +102,7 @@ describePage('the timeline page', (stage) => {
     await choose('forged.detcd', forged);
     await page.waitForSelector('.run');
     expect(await page.locator('.error').textContent()).toContain('expected digest 0123456789abcdef');
-    // What is found of a file that one has left is nobody's concern.
+    // A late error for a file that is no longer open is ignored.
     await choose('forged.detcd', forged);
     await page.waitForSelector('.run');
     await choose('whole.detcd', bytes);
@@ -119,7 +119,7 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it('says what is wrong with a damaged, a foreign and a missing file, and shows a good one afterwards', async () => {
+  it('reports a corrupt, a foreign and a missing file, and then opens a valid one', async () => {
     const { page } = await stage.browser.open(stage.home);
     await page.setInputFiles('input[type=file]', stage.files.write('photo.detcd', 'not a trace at all'));
     expect(await page.locator('.error').textContent()).toMatch(
@@ -174,7 +174,7 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it('tells in words what is under the pointer and selects it by a click', async () => {
+  it('describes what is under the pointer, and selects it on a click', async () => {
     const { page, errors } = await openSmall();
     const canvas = await page.locator('canvas.lanes').boundingBox();
     const label = await page.locator('.lane-label.member').nth(1).boundingBox();
@@ -209,7 +209,7 @@ describePage('the timeline page', (stage) => {
     await page.keyboard.press('e');
     expect(await kind()).toBe('role');
     await page.keyboard.press('f');
-    expect(await kind()).toMatch(/intervene|crash/);
+    expect(await kind()).toMatch(/fault|crash/);
     await page.keyboard.press('v');
     expect(await kind()).toBe('invoke');
     await page.keyboard.press('m');
@@ -221,9 +221,9 @@ describePage('the timeline page', (stage) => {
     await page.keyboard.press('M');
     expect(await kind()).toBe('request deliver');
     await page.keyboard.press('.');
-    const sentence = await page.locator('.inspector .sentence').textContent();
+    const description = await page.locator('.inspector .event-description').textContent();
     await page.keyboard.press(',');
-    expect(await page.locator('.inspector .sentence').textContent()).not.toBe(sentence);
+    expect(await page.locator('.inspector .event-description').textContent()).not.toBe(description);
     await page.keyboard.press('?');
     await page.getByRole('dialog', { name: 'Keys' }).waitFor();
     await page.keyboard.press('Escape');

@@ -4,47 +4,47 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { drawn } from './browser.ts';
 import { smallPng } from './small_png.ts';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
 
-/** A picture of docs/: DETCD_UPDATE=1 makes it anew. */
+/** Checks that a screenshot exists in docs/. DETCD_UPDATE=1 regenerates it. */
 async function picture(page: Page, name: string): Promise<void> {
   await drawn(page);
   const path = `${docs}${name}.png`;
   if (process.env['DETCD_UPDATE'] === '1') writeFileSync(path, smallPng(await page.screenshot()));
-  expect(existsSync(path), `${path}: DETCD_UPDATE=1 makes it`).toBe(true);
+  expect(existsSync(path), `${path}: run with DETCD_UPDATE=1 to create it`).toBe(true);
 }
 
 describePage('docs/tutorials/read-a-timeline.md', (stage) => {
-  const tour = readFileSync(`${docs}TOUR.md`, 'utf8').replaceAll(/\s+/g, ' ');
+  const tour = readFileSync(`${docs}tutorials/read-a-timeline.md`, 'utf8').replaceAll(/\s+/g, ' ');
 
-  /** What the page shows, word for word in the tour, too. */
-  function told(...words: readonly string[]): void {
+  /** Expects the tutorial to quote these strings exactly. */
+  function expectQuoted(...words: readonly string[]): void {
     for (const each of words) expect(tour).toContain(each);
   }
 
   const label = async (page: Page, member: string): Promise<string> =>
     (await page.locator('.lane-label', { hasText: member }).innerText()).replaceAll(/\s+/g, ' ');
 
-  it('leads from the start page to the cause of a stale read, and says what is there', async () => {
+  it('leads from the start page to the cause of a stale read, and matches the viewer', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.setViewportSize({ width: 1280, height: 800 });
     const panel = page.locator('.inspector');
 
     // 1. What is wrong.
-    const door = 'A stale read: find out why in three minutes';
-    told(door);
-    await page.getByRole('link', { name: door }).click();
+    const linkName = 'A stale read: find out why in three minutes';
+    expectQuoted(linkName);
+    await page.getByRole('link', { name: linkName }).click();
     await page.waitForSelector('.verdict.violated');
     expect(await page.locator('.verdict').innerText()).toMatch(/violated: history\/linearizability/);
-    const sentence = (await page.locator('.violation-text p').innerText()).replace(
+    const message = (await page.locator('.violation-text p').innerText()).replace(
       /^history\/linearizability: /,
       '',
     );
     const [, read = '', write = ''] =
-      /^(get\(key\d\) = "[^"]+") by c\d+ began at .* after (put\(key\d, "[^"]+"\)) by/.exec(sentence) ?? [];
-    told(read, write);
+      /^(get\(key\d\) = "[^"]+") by c\d+ began at .* after (put\(key\d, "[^"]+"\)) by/.exec(message) ?? [];
+    expectQuoted(read, write);
     await page.locator('.violation summary').click();
     const why = await page.locator('.violation-text li').allInnerTexts();
     const reasons = why.filter((line) => line.includes('? No: '));
@@ -54,18 +54,18 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
 
     // 2. Where it happened.
     const show = page.getByRole('button', { name: /^Show it at / });
-    told(await show.innerText());
+    expectQuoted(await show.innerText());
     await show.click();
     await drawn(page);
     expect(await panel.innerText()).toMatch(/Illegal: get\(key\d\)/);
     expect(await label(page, 'n2')).toBe('n2 leader t7');
     expect(await label(page, 'n3')).toBe('n3 leader t8');
-    told('**n2, leader, term 7**', '**n3, leader, term 8**');
+    expectQuoted('**n2, leader, term 7**', '**n3, leader, term 8**');
     await picture(page, 'tour-2');
 
-    // 3. Who answered.
-    expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 answers/);
-    told('_n2 gets the request_, _n2 answers_');
+    // 3. Which member responded.
+    expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 responds/);
+    expectQuoted('_n2 gets the request_, _n2 responds_');
     await page.keyboard.press(']');
     expect(await panel.innerText()).toMatch(/client request from c3 to n2/);
     await page.keyboard.press('m');
@@ -78,16 +78,16 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
 
     // 4. The cause.
     await page.keyboard.press('Escape');
-    expect(await panel.innerText()).toMatch(/bugs on\s+local-reads/);
+    expect(await panel.innerText()).toMatch(/injected bugs\s+local-reads/);
 
-    // To be sure: everything that belongs to the read.
+    // Double-check by listing all of the read's events.
     const [, operation = ''] = /\bop:(\d+)\b/.exec(tour) ?? [];
     await page.keyboard.press('/');
     await page.keyboard.type(`op:${operation}`);
     await page.keyboard.press('Enter');
     expect(await page.locator('.search-count').first().innerText()).toMatch(/1 of 6/);
     await page.getByRole('button', { name: 'Table of events (B)' }).click();
-    await page.getByLabel('only what the search found').check();
+    await page.getByLabel(`only search hits`).check();
     const rows = page.locator('.event-table').first();
     expect(await rows.innerText()).toContain('6 events');
     expect(await rows.innerText()).not.toMatch(/heartbeat to|appends/i);
@@ -97,7 +97,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
   });
 
   it('has a picture for the README', async () => {
-    // The election that made the read of the tour stale, near enough to see every message.
+    // The election that made the tutorial's read stale, zoomed in enough to show every message.
     const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
@@ -105,7 +105,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.setViewportSize({ width: 1600, height: 900 });
     await page.waitForSelector('.verdict.violated');
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
-    expect(await page.locator('.sentence').innerText()).toBe('n3 is leader in term 8');
+    expect(await page.locator('.event-description').innerText()).toBe('n3 is leader in term 8');
     await picture(page, 'timeline');
     expect(errors).toEqual([]);
     await page.close();

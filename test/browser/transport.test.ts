@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { describePage } from './page_stage.ts';
+import { describePage } from './viewer_fixture.ts';
 
 const small = { events: 12_000, seed: 7 };
 
@@ -12,7 +12,7 @@ describePage('playing a run', (stage) => {
     return opened;
   }
 
-  /** Where the playhead is across the lanes, in pixels; -1 while nothing plays. */
+  /** Returns the playhead's x in pixels, or -1 if playback is stopped. */
   const playhead = (page: Page): Promise<number> =>
     page.evaluate(`Number(document.querySelector('line.playhead')?.getAttribute('x1') ?? -1)`);
   const goesOn = async (page: Page): Promise<void> => {
@@ -23,7 +23,7 @@ describePage('playing a run', (stage) => {
     );
   };
 
-  it('begins and rests by button and by key, the inspector with it', async () => {
+  it('starts and pauses by button and by key, and updates the inspector', async () => {
     const { page, errors } = await open();
     await page.getByRole('button', { name: 'Play (Space)' }).click();
     await page.waitForSelector('line.playhead', { state: 'attached' });
@@ -33,17 +33,17 @@ describePage('playing a run', (stage) => {
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play (Space)' }).waitFor();
     expect(await playhead(page)).toBe(-1);
-    const sentence = await page.locator('.inspector .sentence').textContent();
-    expect(await page.locator('.live').textContent()).toContain(sentence);
+    const description = await page.locator('.inspector .event-description').textContent();
+    expect(await page.locator('.live').textContent()).toContain(description);
     await page.getByRole('button', { name: 'Next event (.)' }).click();
-    expect(await page.locator('.inspector .sentence').textContent()).not.toBe(sentence);
-    await page.getByRole('button', { name: 'Event before (,)' }).click();
-    expect(await page.locator('.inspector .sentence').textContent()).toBe(sentence);
+    expect(await page.locator('.inspector .event-description').textContent()).not.toBe(description);
+    await page.getByRole('button', { name: `Previous event (,)` }).click();
+    expect(await page.locator('.inspector .event-description').textContent()).toBe(description);
     expect(errors).toEqual([]);
     await page.close();
   });
 
-  it('rests when somebody looks at another event', async () => {
+  it('pauses when the user selects another event', async () => {
     const { page } = await open();
     await page.keyboard.press('Space');
     await page.waitForSelector('line.playhead', { state: 'attached' });
@@ -53,14 +53,14 @@ describePage('playing a run', (stage) => {
     await page.close();
   });
 
-  it('stops where a promise broke, and at the end', async () => {
+  it('stops at a violation, and at the end', async () => {
     const { page } = await open();
     await page.getByLabel('Speed').selectOption('fast');
     const play = page.getByRole('button', { name: 'Play (Space)' });
     await play.click();
     await play.waitFor();
     expect(await page.locator('.live').textContent()).toMatch(
-      /^Stopped, for history\/linearizability broke: /,
+      /^Stopped at a violation of history\/linearizability: /,
     );
     expect(await page.locator('.inspector .illegal').count()).toBe(1);
     await play.click();
@@ -69,7 +69,7 @@ describePage('playing a run', (stage) => {
     await page.close();
   });
 
-  it('goes on in steps for those who asked for less motion, in the page that is one file, too', async () => {
+  it('advances in steps if the user prefers reduced motion, also in the standalone viewer', async () => {
     const { page, errors } = await stage.browser.open(stage.files.standalone('run.html', small), {
       reducedMotion: 'reduce',
     });
@@ -86,23 +86,23 @@ describePage('playing a run', (stage) => {
     await page.close();
   });
 
-  it('shows messages on their way when one looks near enough', async () => {
+  it('shows messages in flight when zoomed in', async () => {
     const { page } = await open(`${stage.home}#trace=traces/small.detcd&from=2000000000&to=2020000000`);
     await page.keyboard.press('Space');
     await page.waitForSelector('circle.on-its-way', { state: 'attached' });
     await page.close();
   });
 
-  it('leads into the inspector and out of it by keyboard', async () => {
+  it('moves the focus into and out of the inspector by keyboard', async () => {
     const { page } = await open();
     await page.locator('.stage').focus();
     await page.keyboard.press('e');
     await page.keyboard.press('Enter');
     expect(await page.evaluate('document.activeElement.className')).toMatch(/^inspector/);
-    // There the keys that scroll scroll.
-    const sentence = await page.locator('.inspector .sentence').textContent();
+    // In the inspector, arrow keys scroll instead of changing the selection.
+    const description = await page.locator('.inspector .event-description').textContent();
     await page.keyboard.press('ArrowDown');
-    expect(await page.locator('.inspector .sentence').textContent()).toBe(sentence);
+    expect(await page.locator('.inspector .event-description').textContent()).toBe(description);
     await page.keyboard.press('Escape');
     expect(await page.evaluate('document.activeElement.className')).toBe('stage');
     expect(await page.locator('.inspector.has-selection').count()).toBe(1);

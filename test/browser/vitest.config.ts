@@ -12,7 +12,7 @@ export default withCompiled({
     include: ['test/browser/**/*.test.ts'],
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    // One browser at a time: the tests measure how long the page's work takes.
+    // Run one browser at a time, because some tests measure timing.
     fileParallelism: false,
   },
 });

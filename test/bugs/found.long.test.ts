@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { isCaught } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
-import { plantedBugs } from '../../scenarios/bugs/registry.ts';
+import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
@@ -12,9 +12,9 @@ const found = hunted.findings.flatMap((finding) =>
 );
 
 /** `npm run hunt` does the search. This replays the fault schedules of the runs that found a bug. */
-describe('what the last hunt found', () => {
-  it('is most of the bugs that really happened, half of them within 200 runs', () => {
-    const real = new Set<string>(plantedBugs.flatMap(({ id, code }) => (code === null ? [] : [id])));
+describe('the last hunt', () => {
+  it('found most real bugs, half of them within 200 runs', () => {
+    const real = new Set<string>(injectedBugs.flatMap(({ id, code }) => (code === null ? [] : [id])));
     const runs = hunted.findings
       .filter(({ bug, found: run }) => run !== null && real.has(bug))
       .map((finding) => finding.runs)
@@ -23,11 +23,11 @@ describe('what the last hunt found', () => {
     expect(runs[runs.length >> 1]).toBeLessThan(200);
   });
 
-  it.each(found)('$bug is found again by $scenario, seed $seed, which is silent without it', (run) => {
+  it.each(found)('$scenario with seed $seed fails with $bug and passes without it', (run) => {
     const scenario = findScenario(run.scenario);
-    if (scenario === undefined) throw new Error(`there is no scenario ${run.scenario}`);
-    const bug = plantedBugs.find(({ id }) => id === run.bug);
-    if (bug === undefined) throw new Error(`there is no bug ${run.bug}: hunt again`);
+    if (scenario === undefined) throw new Error(`unknown scenario ${run.scenario}`);
+    const bug = injectedBugs.find(({ id }) => id === run.bug);
+    if (bug === undefined) throw new Error(`unknown bug ${run.bug}: rerun npm run hunt`);
     const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] });
     const { verdict } = runScenario(request).info;
     const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ id }) => id);

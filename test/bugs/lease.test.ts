@@ -3,18 +3,18 @@ import { bytes } from '../../core/client/keys.ts';
 import { leaseBugs } from '../../scenarios/bugs/lease.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { itShows } from './script_runs.ts';
+import { testBugScripts } from './script_runs.ts';
 
-describe('the scripts of planted bugs: lease', () => {
-  itShows(leaseBugs);
+describe('injected bug scripts: lease', () => {
+  testBugScripts(leaseBugs);
 });
 
-/** A lone member restarts when a lease of 20 s has lasted for about 4 s; how many seconds are left then? */
+/** Restarts a single member about 4 s into a 20 s lease, and returns the remaining TTL in seconds. */
 function secondsLeft(persistLeaseCheckpoints: boolean): number {
   let left = -1;
   const scenario: EtcdScenario = {
     name: 'restart',
-    description: 'A member restarts while a lease runs.',
+    description: 'A member restarts while a lease is active.',
     machines: {
       etcd: etcd({ members: 1, leaseCheckpoints: true, leaseCheckpointMs: 1000, persistLeaseCheckpoints }),
     },
@@ -23,7 +23,7 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
     *workload({ etcd }) {
       yield* etcd.sleep(3000);
       const granted = yield* etcd.leaseGrant(20);
-      // What is written brings the position in the log to the disk: the checkpoints before it are not applied again.
+      // These writes persist the consistent index, so the restart does not replay the earlier checkpoints.
       for (let i = 0; i < 35; i++) {
         yield* etcd.put(bytes('a'), bytes(String(i)));
         yield* etcd.sleep(100);
@@ -33,9 +33,9 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
       const time = yield* etcd.leaseTimeToLive(granted.response.ID);
       if (time.status === 'ok') left = time.response.TTL;
     },
-    *nemesis(story) {
-      yield* story.sleep(6950);
-      yield* story.bounce(1, 100);
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(6950);
+      yield* nemesis.bounce(1, 100);
     },
     sometimes: [],
   };
@@ -43,8 +43,8 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
   return left;
 }
 
-describe('checkpoints of leases', () => {
-  it('say over a restart how much time is left if they are persisted, and else it begins again', () => {
+describe('lease checkpoints', () => {
+  it('preserve the remaining TTL across a restart only if they are persisted', () => {
     expect(secondsLeft(true)).toBeLessThan(18);
     expect(secondsLeft(false)).toBeGreaterThan(18);
   });

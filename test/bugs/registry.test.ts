@@ -1,12 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { bugIds, isBugId, noBugs } from '../../core/bugs.ts';
-import { missingBugs, plantedBugs } from '../../scenarios/bugs/registry.ts';
+import { missingBugs, injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { catalogue, findScenario } from '../../scenarios/catalogue.ts';
 
 const upTo = (family: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${family}${index + 1}`);
 
-/** The list of known bugs: apply and durability, watch, lease, auth, raft, disk, Jepsen. D5 was never given. */
+/**
+ * The codes of the known bugs: apply and durability, watch, lease, auth, raft, disk and Jepsen. D5 was never
+ * assigned.
+ */
 const listed = [
   ...upTo('B', 14),
   ...upTo('W', 8),
@@ -17,20 +20,20 @@ const listed = [
   ...upTo('J', 2),
 ];
 
-describe('the registry of planted bugs', () => {
-  it('has each bug of the list, or says why it has it not', () => {
-    const known = new Set([...plantedBugs, ...missingBugs].map(({ code }) => code));
+describe('the registry of injected bugs', () => {
+  it('has every known bug, or a reason why it cannot be injected', () => {
+    const known = new Set([...injectedBugs, ...missingBugs].map(({ code }) => code));
     expect(listed.filter((code) => !known.has(code))).toEqual([]);
     for (const code of known) if (code !== null) expect(listed).toContain(code);
   });
 
-  it('describes each switch of the core, in the same order', () => {
-    expect(plantedBugs.map(({ id }) => id)).toEqual(bugIds);
+  it('describes every bug flag in core/bugs.ts, in the same order', () => {
+    expect(injectedBugs.map(({ id }) => id)).toEqual(bugIds);
   });
 
-  it('names each once, and says of each all that people are to know', () => {
-    expect(new Set(plantedBugs.map(({ id }) => id)).size).toBe(plantedBugs.length);
-    for (const bug of plantedBugs) {
+  it('has a unique id and complete documentation for every bug', () => {
+    expect(new Set(injectedBugs.map(({ id }) => id)).size).toBe(injectedBugs.length);
+    for (const bug of injectedBugs) {
       expect(bug.id).toMatch(/^[a-z]+(-[a-z]+)*$/);
       expect(isBugId(bug.id)).toBe(true);
       for (const text of [bug.title, bug.cause, bug.guarantee, bug.check, bug.missed, bug.lesson]) {
@@ -39,28 +42,28 @@ describe('the registry of planted bugs', () => {
     }
   });
 
-  it('has none switched on', () => {
+  it('enables no bug by default', () => {
     expect([...noBugs]).toEqual([]);
   });
 });
 
 describe('the scripts', () => {
-  it('are there for each bug that really happened', () => {
-    const without = plantedBugs.filter(({ code, script }) => code !== null && script === null);
+  it('exist for every real bug', () => {
+    const without = injectedBugs.filter(({ code, script }) => code !== null && script === null);
     expect(without.map(({ id }) => id)).toEqual([]);
   });
 
-  it('are found by the names of their scenarios', () => {
-    for (const { id, script } of plantedBugs) {
+  it('can be found by scenario name', () => {
+    for (const { id, script } of injectedBugs) {
       if (script === null) continue;
       expect(script.scenario.name).toBe(`bug-${id}`);
       expect(findScenario(script.scenario.name)).toBe(script.scenario);
     }
   });
 
-  it('are hunted in stories of the catalogue', () => {
+  it('list only catalogue scenarios to search', () => {
     const names = new Set(catalogue.map(({ name }) => name));
-    const hunted = plantedBugs.flatMap(({ script }) => script?.hunt ?? []);
-    expect(hunted.filter((story) => !names.has(story))).toEqual([]);
+    const hunted = injectedBugs.flatMap(({ script }) => script?.hunt ?? []);
+    expect(hunted.filter((name) => !names.has(name))).toEqual([]);
   });
 });

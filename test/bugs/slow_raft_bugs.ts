@@ -1,12 +1,12 @@
 import type { BugId } from '../../core/bugs.ts';
-import type { PlantedBug } from '../../scenarios/bugs/planted_bug.ts';
+import type { InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
 import { raftLogBugs } from '../../scenarios/bugs/raft_log.ts';
 import { raftMembershipBugs } from '../../scenarios/bugs/raft_membership.ts';
 import { raftReadsBugs } from '../../scenarios/bugs/raft_reads.ts';
 
-export const raftBugs: readonly PlantedBug[] = [...raftLogBugs, ...raftReadsBugs, ...raftMembershipBugs];
+export const raftBugs: readonly InjectedBug[] = [...raftLogBugs, ...raftReadsBugs, ...raftMembershipBugs];
 
-/** Their scripts take a fifth of a second and more each. */
+/** Bugs whose scripts take 200 ms or more each. */
 export const slowRaftBugs: ReadonlySet<BugId> = new Set<BugId>([
   'commit-earlier-term',
   'hardstate-before-snapshot-record',

@@ -1,7 +1,7 @@
 import { describe } from 'vitest';
-import { itShows } from './script_runs.ts';
+import { testBugScripts } from './script_runs.ts';
 import { slowStorageBugs, storageBugs } from './slow_storage_bugs.ts';
 
-describe('the scripts of planted bugs that take long: storage', () => {
-  itShows(storageBugs.filter(({ id }) => slowStorageBugs.has(id)));
+describe('slow injected bug scripts: storage', () => {
+  testBugScripts(storageBugs.filter(({ id }) => slowStorageBugs.has(id)));
 });

@@ -1,8 +1,8 @@
 import { describe } from 'vitest';
-import { itShows } from './script_runs.ts';
+import { testBugScripts } from './script_runs.ts';
 import { slowStorageBugs, storageBugs } from './slow_storage_bugs.ts';
 
-describe('the scripts of planted bugs: storage', () => {
-  // The others' load takes seconds together: see storage.long.test.ts.
-  itShows(storageBugs.filter(({ id }) => !slowStorageBugs.has(id)));
+describe('injected bug scripts: storage', () => {
+  // The slow scripts are in storage.long.test.ts.
+  testBugScripts(storageBugs.filter(({ id }) => !slowStorageBugs.has(id)));
 });

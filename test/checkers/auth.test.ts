@@ -1,4 +1,6 @@
-/** The model of users and roles agrees with what a member's store does, and notices one answer that is not that store's. */
+/**
+ * The auth model accepts the responses of a real auth store, and rejects a history with one wrong response.
+ */
 import { expect, it } from 'vitest';
 import { type ErrorName, errorNames, errors } from '../../core/api/errors.ts';
 import { isAuthRequest, type SuccessResponse } from '../../core/api/rpcs.ts';
@@ -11,25 +13,25 @@ import type {
   AuthOperation,
   AuthOutput,
 } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { runs } from '../runs.ts';
 import { AuthBench } from '../store/auth/support.ts';
 import { changed, describeSensitivity, type Mutant } from './mutants.ts';
 
-type Told = readonly AuthOperation[];
+type AuthHistory = readonly AuthOperation[];
 
-/** What a store with auth on answers, one request after the other. */
-function told(size: number, seed: number): Told {
+/** Records sequential requests against a store with auth enabled. */
+function realHistory(size: number, seed: number): AuthHistory {
   const random = new RandomStream(`auth/${seed}`);
   const { auth } = new AuthBench();
   const history: AuthOperation[] = [];
-  const ask = (name: string | null, request: AuthInput['request']): void => {
+  const send = (name: string | null, request: AuthInput['request']): void => {
     const user = name === null ? null : fromText(name);
     const info = user === null ? null : { username: user, revision: auth.revision };
     const at = history.length;
-    const output = refusalOf(auth, info, request, () => []) ?? answerTo(request);
+    const output = refusalOf(auth, info, request, () => []) ?? responseTo(request);
     const [callSequence, returnSequence] = [2 * at, 2 * at + 1];
     const times = { callNs: callSequence, callSequence, returnNs: returnSequence, returnSequence };
     history.push({
@@ -40,27 +42,27 @@ function told(size: number, seed: number): Told {
       ...times,
     });
   };
-  const answerTo = (request: AuthInput['request']): AuthOutput => {
+  const responseTo = (request: AuthInput['request']): AuthOutput => {
     if (!isAuthRequest(request)) return { kind: request.kind } as SuccessResponse;
     const response = applyAuthRequest(auth, request, 1);
     if (response.kind !== 'error') return response;
     return errorNames.find((name) => errors[name].message === response.message) as ErrorName;
   };
   const [root, password] = [fromText('root'), fromText('secret')];
-  ask(null, { kind: 'user_add', user_add: { name: root, password, hashedPassword: fromText('') } });
-  ask(null, { kind: 'user_grant_role', user_grant_role: { user: root, role: root } });
-  ask(null, { kind: 'auth_enable', auth_enable: {} });
+  send(null, { kind: 'user_add', user_add: { name: root, password, hashedPassword: fromText('') } });
+  send(null, { kind: 'user_grant_role', user_grant_role: { user: root, role: root } });
+  send(null, { kind: 'auth_enable', auth_enable: {} });
   for (let n = 0; n < 20 * size; n++) {
     const isChange = random.chance(1, 2);
     const kinds = isChange ? authKinds : (['put', 'range', 'delete_range', 'txn'] as const);
     const user = isChange ? 'root' : random.pick(['u1', 'u2', null]);
-    ask(user, anyClientRequest(random, { kinds }) as AuthInput['request']);
+    send(user, anyClientRequest(random, { kinds }) as AuthInput['request']);
   }
   return history;
 }
 
-/** Another answer to some request of a user, if he was answered that. */
-function instead(from: AuthOutput | 'done', to: AuthOutput): Mutant<Told> {
+/** Replaces the response `from` with `to` in one of a user's requests. */
+function instead(from: AuthOutput | 'done', to: AuthOutput): Mutant<AuthHistory> {
   return (history, pick) => {
     const places = [...history.keys()].filter((at) => {
       const { input, outcome } = history[at] as AuthOperation;
@@ -76,14 +78,14 @@ function instead(from: AuthOutput | 'done', to: AuthOutput): Mutant<Told> {
   };
 }
 
-const isInOrder = judgeByModel(authModel);
+const isInOrder = searchByModel(authModel);
 const stepsMax = 10_000;
 
-describeSensitivity('users, roles and what they allow', {
+describeSensitivity('users, roles and permissions', {
   numRuns: runs(3, 500),
   sizes: [2, 4],
-  truth: told,
-  judge: (history) =>
+  truth: realHistory,
+  check: (history) =>
     isInOrder(history, { stepsMax }).verdict === 'linearizable' ? [] : (['broken'] as const),
   mutants: {
     broken: [
@@ -108,8 +110,8 @@ describeSensitivity('users, roles and what they allow', {
   },
 });
 
-it('names the wrong answer of a long history, not its last one', () => {
-  const [model] = told(0, 1) as [AuthOperation];
+it('blames the wrong response in a long history, not the last one', () => {
+  const [model] = realHistory(0, 1) as [AuthOperation];
   const input = { user: null, request: { kind: 'put', put: { key: fromText('a') } } } as const;
   const history = Array.from({ length: 9000 }, (_, id): AuthOperation => {
     const times = { callNs: 2 * id, callSequence: 2 * id, returnNs: 2 * id + 1, returnSequence: 2 * id + 1 };

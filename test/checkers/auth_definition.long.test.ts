@@ -1,17 +1,17 @@
-/** Users and roles by their definition, key by key: one user, two roles, and ranges of three keys. */
+/** A brute-force reference for auth, key by key: one user, two roles, and ranges over three keys. */
 import { it } from 'vitest';
 import { authModel } from '../../sim/services/etcd/checkers/auth.ts';
 import type { AuthOperation } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { runs } from '../runs.ts';
-import { expectAgreement, type Sample, type Told } from './objects/definition.ts';
+import { expectAgreement, type Sample, type RecordedCall } from './objects/definition.ts';
 
 type Access = 'READ' | 'WRITE' | 'READWRITE';
 
-interface Ask {
+interface AuthAction {
   readonly verb: (typeof verbs)[number];
   readonly role: string;
-  /** From the first letter up to the second. */
+  /** Two letters: the range's start and its exclusive end. */
   readonly range: string;
   readonly access: Access;
 }
@@ -19,9 +19,9 @@ interface Ask {
 interface State {
   readonly isOn: boolean;
   readonly roles: readonly string[];
-  /** The user's. */
+  /** The user's roles. */
   readonly own: readonly string[];
-  readonly rights: readonly Omit<Ask, 'verb'>[];
+  readonly rights: readonly Omit<AuthAction, 'verb'>[];
 }
 
 const verbs = [
@@ -40,7 +40,7 @@ const verbs = [
 const keysIn = (range: string): string[] =>
   ['a', 'b', 'c'].filter((key) => key >= range.charAt(0) && key < range.charAt(1));
 
-function answerOf(state: State, { verb, role, range, access }: Ask): readonly [string, State] {
+function responseOf(state: State, { verb, role, range, access }: AuthAction): readonly [string, State] {
   const { isOn, roles, own, rights } = state;
   const may = (what: Access): boolean =>
     !isOn ||
@@ -73,26 +73,26 @@ function answerOf(state: State, { verb, role, range, access }: Ask): readonly [s
 
 const likely = [...verbs, 'read', 'read', 'delete', 'delete', 'swap', 'allow', 'allow', 'allow'] as const;
 const first = { role: 'r', range: 'ac', access: 'READWRITE' } as const;
-const sample: Sample<State, Ask, string> = {
+const sample: Sample<State, AuthAction, string> = {
   initial: { isOn: true, roles: ['r', 's'], own: ['r', 's'], rights: [first] },
-  answers: (state, ask) => [answerOf(state, ask)],
+  transitions: (state, action) => [responseOf(state, action)],
   inputs: (draw) => ({
-    verb: likely[draw(likely.length)] as Ask['verb'],
+    verb: likely[draw(likely.length)] as AuthAction['verb'],
     role: 'rs'.charAt(draw(2)),
     range: ['ab', 'ac', 'ad', 'bc', 'bd', 'cd'][draw(6)] as string,
     access: ['READ', 'WRITE', 'READWRITE'][draw(3)] as Access,
   }),
-  lie: ({ output }, draw) => ({
+  corrupt: ({ output }, draw) => ({
     output: output === 'done' ? (draw(4) === 0 ? 'roleNotFound' : 'permissionDenied') : 'done',
   }),
 };
 
-/** Who asks, the kind of request, and its fields. */
+/** The caller, the request kind and its fields. */
 type Request = readonly [user: string, kind: string, fields: object];
 
-function requestOf({ verb, role, range, access }: Ask): Request {
+function requestOf({ verb, role, range, access }: AuthAction): Request {
   const keys = { key: range.charAt(0), range_end: range.charAt(1) };
-  const all: Record<Ask['verb'], Request> = {
+  const all: Record<AuthAction['verb'], Request> = {
     read: ['u', 'range', keys],
     delete: ['u', 'delete_range', keys],
     swap: [
@@ -127,7 +127,7 @@ const preparations: readonly Request[] = [
 ];
 
 function operationOf(
-  { input: [user, kind, fields], output, callNs, returnNs }: Told<Request, string>,
+  { input: [user, kind, fields], output, callNs, returnNs }: RecordedCall<Request, string>,
   id: number,
 ): AuthOperation {
   const outcome =
@@ -147,20 +147,20 @@ function operationOf(
   } as unknown as AuthOperation;
 }
 
-it('small histories of users and roles are judged as the definition says', () => {
+it('the auth checker agrees with the definition on small histories', () => {
   let { initial } = authModel;
   for (const input of preparations) {
-    const { input: asked } = operationOf({ input, output: undefined, callNs: 0, returnNs: 0 }, 0);
-    initial = authModel.step(initial, asked, undefined) as typeof initial;
+    const { input: request } = operationOf({ input, output: undefined, callNs: 0, returnNs: 0 }, 0);
+    initial = authModel.step(initial, request, undefined) as typeof initial;
   }
-  const judge = judgeByModel({ ...authModel, initial });
+  const check = searchByModel({ ...authModel, initial });
   expectAgreement(
     sample,
     (history) => {
       const operations = history.map((each, at) =>
         operationOf({ ...each, input: requestOf(each.input) }, at),
       );
-      return judge(operations, { stepsMax: 100_000 }).verdict === 'linearizable';
+      return check(operations, { stepsMax: 100_000 }).verdict === 'linearizable';
     },
     runs(200, 4000),
   );

@@ -35,9 +35,9 @@ const shape = {
 const good = realStoreHistory(shape, drawFrom(3));
 const bad = good.map((each) => {
   const { input, outcome } = each;
-  const lied =
+  const mutated =
     input.kind === 'put' && outcome.status === 'ok' && outcome.output.kind === 'put' && each.id > 100;
-  return lied
+  return mutated
     ? { ...each, outcome: { status: 'ok' as const, output: { kind: 'put' as const, revision: 2 } } }
     : each;
 });
@@ -76,7 +76,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe('detcd check FILE...', () => {
-  it('gives each file a line, several a total, and the worst an exit code', () => {
+  it('prints a line per file and a total, and exits with the worst result', () => {
     const one = detcdHere('check', file('good.jsonl'));
     expect(one).toMatchObject({ code: 0, err: '' });
     expect(one.out).toMatch(/^LINEARIZABLE {2}.*good\.jsonl {2}200 operations, detcd JSON lines\n$/);
@@ -87,28 +87,28 @@ describe('detcd check FILE...', () => {
     expect(all.out).toMatch(/3 files: 2 linearizable, 1 not, 0 undecided\n$/);
   });
 
-  it('assumes of keys what it is told', () => {
+  it('assumes the key order given by --keys', () => {
     const events = ['[:w :x 1]', '[:r :x 2]', '[:r :x 1]'].flatMap((step) =>
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),
     );
     writeFileSync(file('back.edn'), events.join('\n'));
-    const told = (name: string, keys: string): unknown => detcdHere('check', file(name), '--keys', keys);
-    expect(told('back.edn', 'wfr')).toMatchObject({ code: 0 });
-    expect(told('back.edn', 'linearizable')).toMatchObject({
+    const checkWithKeys = (name: string, keys: string): unknown => detcdHere('check', file(name), '--keys', keys);
+    expect(checkWithKeys('back.edn', 'wfr')).toMatchObject({ code: 0 });
+    expect(checkWithKeys('back.edn', 'linearizable')).toMatchObject({
       code: 1,
       out: expect.stringContaining('cyclic versions'),
     });
-    expect(told('back.edn', 'causal')).toMatchObject({
+    expect(checkWithKeys('back.edn', 'causal')).toMatchObject({
       code: 2,
       err: expect.stringContaining('Allowed choices are none, wfr,'),
     });
-    expect(told('good.jsonl', 'wfr')).toMatchObject({
+    expect(checkWithKeys('good.jsonl', 'wfr')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('only for transactions'),
+      err: expect.stringContaining('applies only to transactions'),
     });
   });
 
-  it('answers 3 where it can not tell', () => {
+  it('exits with 3 if the result is undecided', () => {
     const operations = good.map((each) =>
       each.outcome.status === 'ok' && each.input.kind === 'txn' && each.outcome.output.kind === 'txn'
         ? {
@@ -127,10 +127,10 @@ describe('detcd check FILE...', () => {
     writeFileSync(file('silent.jsonl'), writeJsonLines({ operations, watches: [] }));
     const { code, out } = detcdHere('check', file('silent.jsonl'));
     expect(code).toBe(3);
-    expect(out).toContain('an answer carries no revision');
+    expect(out).toContain('a response carries no revision');
   });
 
-  it('explains, prints JSON, and writes a page', () => {
+  it('explains a violation, prints JSON and writes an HTML report', () => {
     const { out } = detcdHere('check', file('bad.jsonl'), '--explain', '--html', file('page.html'));
     expect(out).toContain('The smallest contradiction has 2 operations:');
     expect(readFileSync(file('page.html'), 'utf8')).toContain('both got revision 2');
@@ -145,15 +145,15 @@ describe('detcd check FILE...', () => {
     expect(json.total).toEqual({ linearizable: 1, violation: 1, unknown: 0, refused: 0 });
   });
 
-  it('ends where a search would go on for ever, by the memory or the time that it may take', () => {
+  it('stops an endless search at the memory or time limit', () => {
     const event = (type: string, process: number, f: string, value: string): string =>
       `{:process ${process}, :type :${type}, :f :${f}, :key "k", :value ${value}}`;
-    // All at the same time, in any order, and a get of what no order gives.
+    // Concurrent appends, and a get whose result no order explains.
     const appends = Array.from({ length: 14 }, (_, n) => [n, 'append', `"x ${n} y"`] as const);
     const calls = appends.map(([n, f, value]) => event('invoke', n, f, value));
-    const answers = appends.map(([n, f, value]) => event('ok', n, f, value));
+    const responses = appends.map(([n, f, value]) => event('ok', n, f, value));
     const get = [event('invoke', 20, 'get', 'nil'), event('ok', 20, 'get', '"?"')];
-    writeFileSync(file('endless.txt'), [...calls, ...answers, ...get].join('\n'));
+    writeFileSync(file('endless.txt'), [...calls, ...responses, ...get].join('\n'));
     for (const flags of [
       ['--memory', '1'],
       ['--time', '1s'],
@@ -168,23 +168,23 @@ describe('detcd check FILE...', () => {
     [['foreign.txt'], 'foreign.txt: line 1: expected'],
     [['broken.jsonl'], 'broken.jsonl: line 2: expected field call to be two integers'],
     [['nothing.jsonl'], 'nothing.jsonl: line 1: expected detcd'],
-    [['junk.bin'], 'found bytes that are no text'],
-    [['cut.jsonl'], 'cut.jsonl: line 201: expected a whole JSON object, found one that breaks off'],
+    [['junk.bin'], 'found binary data'],
+    [['cut.jsonl'], 'cut.jsonl: line 201: expected a whole JSON object, found a truncated one'],
     [['huge.jsonl'], 'huge.jsonl: line 2: expected no field x (known: type, id,'],
     [['half.edn'], 'half.edn: line 1: expected "}", found the end of the file'],
     [['empty'], "empty: expected a report of etcd's robustness suite"],
-    [['head.jsonl'], 'head.jsonl: expected operations to judge, found none (detcd JSON lines)'],
-    [['queue.jsonl'], 'queue.jsonl: expected operations to judge, found none'],
-    [['nemesis.edn'], 'nemesis.edn: expected operations to judge, found none'],
-    [['part.json'], "found a part of a report of etcd's robustness suite (check its folder"],
-    [['good.jsonl', '--seed', '3'], '--seed only goes with --determinism'],
-    [['jepsen.log', '--model', 'store'], "--model store: Jepsen's log can only be judged as registers"],
+    [['head.jsonl'], 'head.jsonl: expected operations to check, found none (detcd JSON lines)'],
+    [['queue.jsonl'], 'queue.jsonl: expected operations to check, found none'],
+    [['nemesis.edn'], 'nemesis.edn: expected operations to check, found none'],
+    [['part.json'], "found one file of an etcd robustness report (check the report's directory"],
+    [['good.jsonl', '--seed', '3'], '--seed applies only with --determinism'],
+    [['jepsen.log', '--model', 'store'], "--model store: Jepsen's log can only be checked as registers"],
     [
       ['good.jsonl', '--model', 'pile'],
       "'--model <NAME>' argument 'pile' is invalid. Allowed choices are store, sessions, ",
     ],
-    [['good.jsonl', '--model', 'registers'], 'operations on more than one key'],
-  ])('answers %j with a sentence and exit code 2', ([name, ...flags], message) => {
+    [['good.jsonl', '--model', 'registers'], 'the history has multi-key operations'],
+  ])('rejects %j with a message and exit code 2', ([name, ...flags], message) => {
     const { code, err, out } = detcdHere('check', file(name as string), ...flags);
     expect(err).toContain(message);
     expect(out).toBe('');
@@ -193,26 +193,26 @@ describe('detcd check FILE...', () => {
 });
 
 describe('detcd check of several files', () => {
-  it('judges the others where one can not be', () => {
+  it('checks the other files if one cannot be checked', () => {
     const { code, err, out } = detcdHere('check', file('missing.log'), file('bad.jsonl'), file('head.jsonl'));
     expect(code).toBe(2);
-    expect(err).toMatch(/missing\.log: can't read it.*\n.*head\.jsonl: expected operations to judge/);
+    expect(err).toMatch(/missing\.log: can't read it.*\n.*head\.jsonl: expected operations to check/);
     expect(out).toMatch(/VIOLATION .*bad\.jsonl/);
-    expect(out).toMatch(/3 files: 0 linearizable, 1 not, 0 undecided, 2 could not be judged\n$/);
+    expect(out).toMatch(/3 files: 0 linearizable, 1 not, 0 undecided, 2 could not be checked\n$/);
   });
 
-  it('tells so as JSON and on the page', () => {
+  it('reports that in the JSON and in the HTML report', () => {
     const { out } = detcdHere('check', file('head.jsonl'), '--json', '--html', file('refused.html'));
     const { files, total } = JSON.parse(out) as { files: { error: string }[]; total: { refused: number } };
-    expect(files[0]?.error).toContain('expected operations to judge');
+    expect(files[0]?.error).toContain('expected operations to check');
     expect(total.refused).toBe(1);
-    expect(readFileSync(file('refused.html'), 'utf8')).toContain('<td>not judged</td>');
+    expect(readFileSync(file('refused.html'), 'utf8')).toContain('<td>not checked</td>');
   });
 });
 
-describe('detcd check of odd files', () => {
-  it('reads the standard input, and pipes, packed or not', () => {
-    // More than a pipe holds, so that the pause comes when the reader is at work.
+describe('detcd check of unusual files', () => {
+  it('reads standard input and pipes, compressed or not', () => {
+    // Write more than a pipe buffers, so that the pause comes while the reader is running.
     const slowly = `(cat "$0"; yes '' | head -c 70000; sleep 0.05)`;
     for (const [writer, packed, name] of [
       ['cat "$0"', 'packed.jsonl.gz', '/dev/stdin'],
@@ -225,37 +225,37 @@ describe('detcd check of odd files', () => {
     }
   });
 
-  it('says what is wrong with a history that began late', () => {
+  it('explains that a history did not start with an empty store', () => {
     const { out } = detcdHere('check', file('late.jsonl'));
     expect(out.replace(/\s+/g, ' ')).toContain('A history has to begin with an empty store');
   });
 
-  it('says how large a file may be', () => {
+  it('reports the maximum file size', () => {
     writeFileSync(file('huge'), '');
     truncateSync(file('huge'), 3 * 2 ** 30);
     expect(detcdHere('check', file('huge')).err).toContain('expected a file of less than 2 GiB, found more');
   });
 
-  it('says where a history outgrows the heap', () => {
+  it('reports where a history outgrows the heap', () => {
     const pair = '0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n';
     writeFileSync(file('long.txt'), pair.repeat(300_000));
-    const words = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
-    const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    const args = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     expect(stderr).toMatch(
       /^\S+long.txt: line \d+: expected a history that fits into a heap of 100 MiB.*\n$/,
     );
     expect(status).toBe(2);
   });
 
-  it('reads what was packed with gzip', () => {
+  it('reads gzip-compressed files', () => {
     expect(detcdHere('check', file('packed.jsonl.gz')).code).toBe(0);
   });
 
-  it('passes over a mark of the byte order', () => {
+  it('skips a byte order mark', () => {
     expect(detcdHere('check', file('marked.jsonl'))).toMatchObject({ code: 0, err: '' });
   });
 
-  it('cuts sentences that nobody would read to the end', () => {
+  it('truncates very long messages', () => {
     const { code, out } = detcdHere('check', file('long.jsonl'));
     expect(code).toBe(1);
     expect(out).toContain('(100,');
@@ -264,7 +264,7 @@ describe('detcd check of odd files', () => {
 });
 
 describe('detcd run --history', () => {
-  it('writes what detcd check accepts, by revisions and by values', () => {
+  it('writes a history that detcd check accepts, by revisions and by values', () => {
     const path = file('run.jsonl');
     const args = [
       'run',
@@ -290,7 +290,7 @@ describe('detcd check of sessions and recipes', () => {
     return file(name);
   };
 
-  it('judges sessions alone', () => {
+  it('can check only the session guarantees', () => {
     expect(detcdHere('check', file('good.jsonl'), '--model', 'sessions')).toMatchObject({ code: 0 });
     const { code, out } = detcdHere('check', file('bad.jsonl'), '--model', 'sessions');
     expect(code).toBe(1);
@@ -326,21 +326,21 @@ describe('detcd check of sessions and recipes', () => {
       { type: 'attempt', user: 'u', key: 'k', access: 'write', succeeded: true, call: 2, return: 3 },
       'u could write k although',
     ],
-  ])('judges a recipe: %j', (head, lines, lie, sentence) => {
+  ])('checks a recipe: %j', (head, lines, invalid, message) => {
     const first = { type: 'recipe', ...head };
     const { recipe } = head;
     const path = written(`${recipe}.jsonl`, [first, ...lines]);
     expect(detcdHere('check', path, '--model', recipe)).toMatchObject({ code: 0, err: '' });
-    const lied = detcdHere('check', written(`${recipe}-bad.jsonl`, [first, ...lines, lie]));
-    expect(lied.code).toBe(1);
-    expect(lied.out.replace(/\s+/g, ' ')).toContain(sentence);
-    expect(detcdHere('check', path, '--model', 'store').err).toContain(`can only be judged as ${recipe}`);
+    const mutated = detcdHere('check', written(`${recipe}-bad.jsonl`, [first, ...lines, invalid]));
+    expect(mutated.code).toBe(1);
+    expect(mutated.out.replace(/\s+/g, ' ')).toContain(message);
+    expect(detcdHere('check', path, '--model', 'store').err).toContain(`can only be checked as ${recipe}`);
     expect(detcdHere('check', written('odd.jsonl', [first, { type: 'x' }])).code).toBe(2);
   });
 });
 
-describe('detcd check of long and of uncertain histories', () => {
-  it('counts lines over all the pieces in which it reads', () => {
+describe('detcd check of long and of undecided histories', () => {
+  it('counts lines across read chunks', () => {
     const long = realStoreHistory({ ...shape, operations: 2000 }, drawFrom(3));
     const text = writeJsonLines({ operations: long, watches: [] });
     writeFileSync(file('pieces.jsonl'), `${text}{"type":"operation"}`);
@@ -351,13 +351,13 @@ describe('detcd check of long and of uncertain histories', () => {
   it.each([
     ['[:r 0 1]', false],
     ['', true],
-  ])('says which level is kept, and whether that is certain: %j', (read, isOpen) => {
+  ])('reports which isolation level holds, and whether that is certain: %j', (read, isOpen) => {
     const lines = ['[:w 0 1]', `${read} [:w 0 2]`].flatMap((steps) =>
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${steps}]}`),
     );
     writeFileSync(file('blind.edn'), lines.join('\n'));
-    const said = detcdHere('check', file('blind.edn')).out.replaceAll(/\s+/g, ' ');
-    expect(said).toContain('keeps strict serializable');
-    expect(said.includes('as far as can be told')).toBe(isOpen);
+    const output = detcdHere('check', file('blind.edn')).out.replaceAll(/\s+/g, ' ');
+    expect(output).toContain('keeps strict serializable');
+    expect(output.includes('as far as is known')).toBe(isOpen);
   });
 });

@@ -13,7 +13,7 @@ function found({ violations }: Invariants): string[] {
   return violations.map(({ invariant, description }) => `${invariant}: ${description.message}`);
 }
 
-/** The entries up to `last` come into the log, and their bytes to the disk's cache. */
+/** Appends the entries up to `last` to the log and to the disk's page cache. */
 function written(logs: DurableLogs, member: number, last: number, term = 2, first = 1): void {
   logs.onWrite(member);
   for (let index = first; index <= last; index++) logs.onAppend(member, index, term);
@@ -26,7 +26,7 @@ function synced(logs: DurableLogs, member: number, id: number, failed = false): 
 }
 
 describe("committed entries are on a quorum's disks", () => {
-  it('holds when a majority has synced them, the leader among them or not', () => {
+  it('holds when a majority has synced them, with or without the leader', () => {
     const checks = invariants();
     for (const member of [1, 2, 3]) written(checks.logs, member, 5);
     synced(checks.logs, 2, 1);
@@ -35,20 +35,20 @@ describe("committed entries are on a quorum's disks", () => {
     expect(found(checks)).toEqual([]);
   });
 
-  it('is broken by a commit of what is only in page caches', () => {
+  it('is violated by a commit of entries that are only in page caches', () => {
     const checks = invariants();
     for (const member of [1, 2, 3]) written(checks.logs, member, 5);
     synced(checks.logs, 2, 1);
     checks.logs.onSyncStarted(3, 1);
     checks.onQuorum(1, 5, 2, three, three);
     expect(found(checks)).toEqual([
-      'quorumDurable: n1 counts entry 5 of term 2 as committed, but it is not on the disks of n1, n3: no quorum holds it',
+      'quorumDurable: n1 treats entry 5 of term 2 as committed, but it is not durable on a quorum: the disks of n1, n3 lack it',
     ]);
   });
 
-  const lies: readonly (readonly [string, (logs: DurableLogs) => void])[] = [
+  const hazards: readonly (readonly [string, (logs: DurableLogs) => void])[] = [
     [
-      'a sync that lied',
+      'a sync that falsely reported success',
       (logs) => {
         logs.onSyncStarted(2, 1);
         logs.onSyncLost(2, 1);
@@ -93,13 +93,13 @@ describe("committed entries are on a quorum's disks", () => {
     ],
   ];
 
-  for (const [what, lie] of lies) {
-    it(`does not take for durable what rests on ${what}`, () => {
+  for (const [what, hazard] of hazards) {
+    it(`does not count an entry as durable if it depends on ${what}`, () => {
       const checks = invariants();
       written(checks.logs, 1, 6);
       synced(checks.logs, 1, 1);
       written(checks.logs, 2, 5);
-      lie(checks.logs);
+      hazard(checks.logs);
       checks.onQuorum(1, 6, 2, three, three);
       expect(checks.violations.map(({ members }) => members)).toEqual([[2, 3]]);
     });
@@ -108,7 +108,7 @@ describe("committed entries are on a quorum's disks", () => {
   it.each([
     ['member/wal/2.wal.tmp', true],
     ['member/wal/2.wal', false],
-  ])('after a failed sync of %s and a restart, takes later syncs for durable: %s', (path, holds) => {
+  ])('after a failed sync of %s and a restart, counts later syncs as durable: %s', (path, holds) => {
     const { logs } = invariants();
     logs.onSyncStarted(2, 1);
     logs.onSyncDone(2, 1, path, true);
@@ -118,7 +118,7 @@ describe("committed entries are on a quorum's disks", () => {
     expect(logs.holds(2, 5, 2)).toBe(holds);
   });
 
-  it('holds for what a snapshot covers, and for what a power loss left', () => {
+  it('holds for entries that a snapshot covers or that survived a power loss', () => {
     const checks = invariants();
     checks.logs.onInstalled(2, 40);
     checks.logs.onRecovered(
@@ -131,7 +131,7 @@ describe("committed entries are on a quorum's disks", () => {
     expect(found(checks)).toEqual([]);
   });
 
-  it('counts with the configuration before or after a change, and with both lists of a joint one', () => {
+  it('uses the configuration before or after a change, and both halves of a joint configuration', () => {
     const one = { voters: [1], outgoing: [] };
     const checks = invariants();
     written(checks.logs, 1, 5);
@@ -142,7 +142,7 @@ describe("committed entries are on a quorum's disks", () => {
     expect(checks.violations[0]?.members).toEqual([2, 3]);
   });
 
-  it('counts a disk that is known to forget as holding it, so that the others are judged alone', () => {
+  it('counts a known faulty disk as holding the entry, so that only the others are checked', () => {
     const checks = invariants();
     checks.logs.forgives = (member) => member === 2;
     written(checks.logs, 1, 5);

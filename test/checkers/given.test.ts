@@ -1,33 +1,33 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
 
-/** Small histories that were once judged wrong, and what is right. */
+/** Regression tests: small histories that once got the wrong verdict. */
 it.each([
   ['cas_that_failed_did_not_happen.edn', 'linearizable'],
   ['set_lost_an_element.edn', 'violation'],
   ['two_hold_one_lock.edn', 'violation'],
   ['lease_granted_again_after_its_revoke.jsonl', 'linearizable'],
   ['lease_ran_out_twice.jsonl', 'linearizable'],
-  ['a_watcher_heard_of_no_change.jsonl', 'linearizable'],
+  ['watcher_received_no_change.jsonl', 'linearizable'],
   ['a_page_hides_that_there_is_more.jsonl', 'violation'],
   ['queue_skips_the_first.jsonl', 'violation'],
-  ['answers_about_another_key.jsonl', 'violation'],
+  ['response_for_another_key.jsonl', 'violation'],
   ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'violation'],
   ['key_went_though_its_lease_was_renewed.jsonl', 'violation'],
   ['key_outlived_its_lease.jsonl', 'violation'],
   ['too_many_guesses_about_a_lease.jsonl', 'unknown'],
-  ['a_watcher_heard_half_a_txn.jsonl', 'violation'],
+  ['watcher_received_half_a_txn.jsonl', 'violation'],
   ['a_txn_that_only_compares_may_be_old.jsonl', 'linearizable'],
 ])('%s: %s', (file, wanted) => {
   const text = readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
-  const { verdict, violations } = judgeRecorded(parseRecorded(text), { stepsMax: 100_000 });
+  const { verdict, violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 100_000 });
   expect([verdict, violations.length]).toEqual([wanted, wanted === 'violation' ? 1 : 0]);
 });
 
-it('a violation is told in the words of its history', () => {
+it('a violation is reported in the notation of its history', () => {
   const text = readFileSync(new URL('given/two_hold_one_lock.edn', import.meta.url), 'utf8');
-  const { violations } = judgeRecorded(parseRecorded(text), { stepsMax: 1000 });
+  const { violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 1000 });
   expect(violations[0]?.message).toBe(
     ':acquire by process 1, from line 3 to line 4, has no place in any order of the operations',
   );

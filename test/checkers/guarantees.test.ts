@@ -35,7 +35,9 @@ const event = (modRevision: number, key: string) => ({ type: 'put', key, value: 
 const events = (...list: readonly object[]) => ({ kind: 'events', revision: 5, events: list });
 const [a, b, c, d] = [event(2, 'a'), event(3, 'b'), event(4, 'c'), event(5, 'd')];
 
-/** The keys a, b and c are written at revisions 2 to 4, and d and e together at 5. One watch gets `responses`. */
+/**
+ * The keys a, b and c are written at revisions 2 to 4, and d and e together at 5. One watch gets `responses`.
+ */
 function watched(request: object, ...responses: readonly object[]): EtcdHistory {
   const success = ['d', 'e'].map((key) => ({ kind: 'put', key, value: 'x' }));
   const result = { succeeded: true, results: success.map(({ kind }) => ({ kind })), revision: 5 };
@@ -112,10 +114,10 @@ describe('checkers of etcd histories', () => {
   });
 
   // This also catches a checker that declares no property of its own.
-  it.each(historyCheckers)('checker %# rejects some history', ({ concerns, judge }) => {
+  it.each(historyCheckers)('checker %# rejects some history', ({ concerns, check }) => {
     const violations = Object.values(violating)
       .filter(concerns)
-      .flatMap((history) => judge(history, checkStore(history, budget).changes(), undefined).violations);
+      .flatMap((history) => check(history, checkStore(history, budget).changes(), undefined).violations);
     expect(violations).not.toEqual([]);
   });
 });

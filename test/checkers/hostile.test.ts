@@ -10,7 +10,7 @@ import { checkLeases } from '../../sim/services/etcd/checkers/leases.ts';
 import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { toKvOperation } from '../../sim/services/etcd/checkers/history/register_conversion.ts';
 
-/** What hostile requests brought up: checkers must know as well as members what etcd makes of the odd ones. */
+/** Regression tests from malformed requests. The checkers must treat edge cases exactly as etcd does. */
 
 const a = 'a' as ByteString;
 const header = (revision: number) => ({ cluster_id: 1n, member_id: 1n, revision, raft_term: 2 });
@@ -18,7 +18,7 @@ const txn = (compare: readonly Compare[], success: readonly RequestOp[] = []): E
   kind: 'txn',
   txn: { compare, success, failure: [] },
 });
-const answer = (succeeded: boolean, revision: number): EtcdResponse => ({
+const response = (succeeded: boolean, revision: number): EtcdResponse => ({
   kind: 'txn',
   txn: { header: header(revision), succeeded, responses: [] } satisfies TxnResponse,
 });
@@ -30,7 +30,7 @@ const written = (revision: number): EtcdResponse => ({ kind: 'put', put: { heade
 const readAt = (revision: number): RequestOp => ({ kind: 'range', range: { key: a, revision } });
 const compacted: EtcdResponse = { kind: 'error', error: 'compacted' };
 
-/** One after the other, a second each. */
+/** Builds sequential operations of one second each. */
 function sequence(...steps: readonly (readonly [EtcdRequest, EtcdResponse])[]): EtcdOperation[] {
   return steps.map(([input, output], i) => {
     const times = {
@@ -49,9 +49,9 @@ it.each([
   [
     'a value in a range without keys compares with nothing',
     txn([{ ...nothingThere, value: 'b' as ByteString }]),
-    answer(false, 2),
+    response(false, 2),
   ],
-  ['a txn of nothing is answered by one member, who may be behind', txn([]), answer(true, 1)],
+  ['an empty txn is served by one member, which may be stale', txn([]), response(true, 1)],
   [
     'a revision below 0 is compacted from the beginning',
     { kind: 'compact', compact: { revision: -1 } },
@@ -63,19 +63,19 @@ it.each([
   expect(checkStore({ operations, watches: [] }, { stepsMax: 1000 }).violation).toBeNull();
 });
 
-it('a lease in a branch that was not taken was not seen alive', () => {
+it('a lease in a txn branch that was not taken does not count as alive', () => {
   const attach: RequestOp = { kind: 'put', put: { key: a, lease: 7n } };
   const never: Compare = { target: 'VERSION', result: 'GREATER', key: a, version: 9 };
   const granted: EtcdResponse = { kind: 'lease_grant', lease_grant: { header: header(1), ID: 7n, TTL: 2 } };
   const operations = sequence(
     [{ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 2 } }, granted],
-    ...Array.from({ length: 20 }, () => [txn([never], [attach]), answer(false, 1)] as const),
+    ...Array.from({ length: 20 }, () => [txn([never], [attach]), response(false, 1)] as const),
   );
   const options = { clockErrorNs: 0, graceNs: 1e9 };
   expect(checkLeases({ operations }, options).violations).toEqual([]);
 });
 
-it('keys that are no text are no registers: two of them may look the same', () => {
+it('keys that are not valid UTF-8 are not converted to registers, because two may look equal', () => {
   const [text, noText] = sequence([put('x', '1'), written(2)], [put('\xff', '1'), written(3)]);
   expect(toKvOperation(text as EtcdOperation)).not.toBeNull();
   expect(toKvOperation(noText as EtcdOperation)).toBeNull();

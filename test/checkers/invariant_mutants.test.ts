@@ -12,7 +12,7 @@ import { mixedRegisters, registers } from '../../scenarios/workloads/registers.t
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 
-/** What is seen of a cluster of three, one thing after the other. */
+/** One observed event in a three-member cluster. */
 type Seen =
   | { readonly kind: 'vote'; readonly member: number; readonly term: number; readonly leader: number }
   | {
@@ -60,7 +60,7 @@ type Seen =
       readonly log: readonly number[];
     }
   | {
-      readonly kind: 'conduct';
+      readonly kind: 'leadership';
       readonly member: number;
       readonly term: number;
       readonly wrong?: InvariantName;
@@ -70,8 +70,8 @@ type Seen =
 const members = [1, 2, 3];
 const voters = { voters: members, outgoing: [] };
 
-/** Elections, entries that all store and apply, compactions and restarts: nothing is wrong. */
-function story(seed: number): Seen[] {
+/** A valid event sequence: elections, replicated and applied entries, compactions and restarts. */
+function validEvents(seed: number): Seen[] {
   const draw = drawFrom(seed);
   const seen: Seen[] = [];
   const log = [0];
@@ -92,7 +92,7 @@ function story(seed: number): Seen[] {
         seen.push({ kind: 'members', member, index, learner: false });
       }
     }
-    seen.push({ kind: 'conduct', member: leader, term });
+    seen.push({ kind: 'leadership', member: leader, term });
     for (const member of members)
       seen.push({ kind: 'compacts', member, revision: term, hashes: [term, term] });
     const member = 1 + draw(3);
@@ -101,85 +101,85 @@ function story(seed: number): Seen[] {
   return seen;
 }
 
-/** A term of office, in which everybody does what he should, or one thing too early. */
-function conduct(
-  { conduct: told, answers, audit }: Invariants,
-  { member, term, wrong }: Of<'conduct'>,
+/** Reports one term of leadership, in which the members behave correctly or do one thing too early. */
+function reportTerm(
+  { ordering: reported, responses, audit }: Invariants,
+  { member, term, wrong }: Of<'leadership'>,
 ): void {
-  const asked = fromText('a read');
+  const readContext = fromText('a read');
   const nowNs = term * 100 * nsPerSecond;
   const follower = other(member);
-  told.onCampaign(member, term, wrong === 'appliedBeforeCampaign' ? 7 : 0);
-  told.onVote(follower, term, member, wrong === 'leaderStays' && term % 3 === 0 ? 0 : Infinity);
-  if (wrong !== 'upToDateVotes') told.onUpToDate(follower, member, term);
-  told.onAgreed(follower, member, term);
-  told.onTimeout(member, Infinity, wrong === 'leaderStays' && term % 3 === 1);
-  told.onAppendAnswer(member, term, follower, 7);
-  told.onHandOver(member, term, follower, wrong === 'leaderStays' && term % 3 === 2 ? 8 : 7);
-  told.onLeader(member, term, nowNs);
-  told.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
-  told.onHeartbeat(member, term, fromText('1'));
-  told.onReadAsked(member, term, follower, asked, voters);
-  told.onHeartbeatAnswer(
+  reported.onCampaign(member, term, wrong === 'appliedBeforeCampaign' ? 7 : 0);
+  reported.onVote(follower, term, member, wrong === 'leaderStability' && term % 3 === 0 ? 0 : Infinity);
+  if (wrong !== 'upToDateVotes') reported.onUpToDate(follower, member, term);
+  reported.onVoteOrPreVoteGranted(follower, member, term);
+  reported.onTimeout(member, Infinity, wrong === 'leaderStability' && term % 3 === 1);
+  reported.onAppendResponse(member, term, follower, 7);
+  reported.onTimeoutNow(member, term, follower, wrong === 'leaderStability' && term % 3 === 2 ? 8 : 7);
+  reported.onLeader(member, term, nowNs);
+  reported.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
+  reported.onHeartbeat(member, term, fromText('1'));
+  reported.onReadRequest(member, term, follower, readContext, voters);
+  reported.onHeartbeatResponse(
     member,
     term,
     follower,
     fromText(wrong === 'confirmedReads' && term % 2 === 0 ? '1' : '2'),
     voters,
   );
-  told.onRead(member, wrong === 'confirmedReads' && term % 2 === 1 ? 6 : 7, 7);
-  told.onReadConfirmed(member, term, follower, asked, voters);
-  told.onProposalDone(member, 2 * term, 7);
-  told.onProposalDone(member, wrong === 'uniqueProposals' ? 2 * term : 2 * term + 1, 8);
-  told.onLeasePromised(term, { ID: 1n, TTL: 5 }, nowNs);
+  reported.onRead(member, wrong === 'confirmedReads' && term % 2 === 1 ? 6 : 7, 7);
+  reported.onReadConfirmed(member, term, follower, readContext, voters);
+  reported.onProposalDone(member, 2 * term, 7);
+  reported.onProposalDone(member, wrong === 'uniqueProposals' ? 2 * term : 2 * term + 1, 8);
+  reported.onLeaseResponse(term, { ID: 1n, TTL: 5 }, nowNs);
   const lease = { id: 1n, ttl: 5, remainingTtl: 0, expiryMs: term * 100_000 + 5000 };
   const off = [{ remainingTtl: 4 }, { expiryMs: lease.expiryMs - 1 }, { expiryMs: lease.expiryMs + 4000 }][
     term % 3
   ];
-  told.onLeaseTimes(member, term, [wrong === 'leaseTimes' ? { ...lease, ...off } : lease], nowNs);
-  const heard = { watch_id: 1, events: [{}] } as unknown as WatchResponse;
-  told.onWatchAnswer(member, term, {
-    ...heard,
+  reported.onLeaseTimes(member, term, [wrong === 'leaseTimes' ? { ...lease, ...off } : lease], nowNs);
+  const received = { watch_id: 1, events: [{}] } as unknown as WatchResponse;
+  reported.onWatchResponse(member, term, {
+    ...received,
     events: [],
     canceled: wrong === 'endedWatches' && term % 2 === 0,
   });
-  if (wrong === 'endedWatches' && term % 2 === 1) told.onStreamClosed(term);
-  told.onWatchAnswer(member, term, heard);
-  told.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
-  told.onShown(member, term, 7);
-  told.onCommitLearnt(member, wrong === 'shownEntries' && term % 2 === 0 ? 8 : 7, 7);
-  told.onAcknowledged(member, term, wrong === 'shownEntries' && term % 2 === 1 ? 8 : 7);
-  told.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
-  told.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
-  told.onCompacted(member, term, wrong === 'compactionRemoves' ? 1 : 0);
-  told.onRelied(member, verbatim('votes'), wrong !== 'syncedStart');
+  if (wrong === 'endedWatches' && term % 2 === 1) reported.onStreamClosed(term);
+  reported.onWatchResponse(member, term, received);
+  reported.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
+  reported.onAppendMatched(member, term, 7);
+  reported.onFollowerCommit(member, wrong === 'followerCommit' && term % 2 === 0 ? 8 : 7, 7);
+  reported.onAcknowledged(member, term, wrong === 'followerCommit' && term % 2 === 1 ? 8 : 7);
+  reported.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
+  reported.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
+  reported.onCompacted(member, term, wrong === 'compactionRemoves' ? 1 : 0);
+  reported.onLogUsed(member, verbatim('votes'), wrong !== 'syncedStart');
   const owed = { snapshotIndex: 5, lastIndex: 7, consistentIndex: 6 };
   const less = [{ snapshotIndex: 4 }, { lastIndex: 6 }, { consistentIndex: 5 }][term - 1];
   const lost = less === undefined ? 'no log' : { ...owed, ...less };
-  told.onRehearsed(
+  reported.onCrashRecoveryTest(
     member,
     verbatim('has stopped'),
     owed,
     wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 },
   );
-  told.onChange(member, 9, 7, wrong === 'singleChanges' ? 6 : 7);
-  told.onHanded(4, 1, wrong === 'handedOn' ? { kind: 'progress', revision: 7 } : null, null);
-  told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
-  answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
-  answers.onCall(4, 1, wrong === 'attempts' ? () => verbatim('it is given up') : null);
-  answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
+  reported.onChange(member, 9, 7, wrong === 'singleChanges' ? 6 : 7);
+  reported.onWatchRead(4, 1, wrong === 'watchDelivery' ? { kind: 'progress', revision: 7 } : null, null);
+  reported.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
+  responses.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'justifiedRejections');
+  responses.onCall(4, 1, wrong === 'attempts' ? () => verbatim('it is given up') : null);
+  responses.compareReported(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
   audit.onInstalled(member, wrong === 'audited' && term === 3 ? 1 : 0);
   const held = wrong === 'audited' && term !== 3 ? [] : ['lease 7'];
   audit.onInventory(follower, term, ['lease 7'], ['lease 7']);
   audit.onInventory(member, term, held, term % 2 === 0 ? held : ['lease 7']);
 }
 
-function tell(checks: Invariants, each: Seen, syncs: number): void {
+function report(checks: Invariants, each: Seen, syncs: number): void {
   const { member } = each;
-  const { logs, upkeep, standing, ballots } = checks;
+  const { logs, local: upkeep, health: standing, elections: ballots } = checks;
   switch (each.kind) {
     case 'vote':
-      return checks.onPromisedVote(member, each.term, each.leader);
+      return checks.onVoteGranted(member, each.term, each.leader);
     case 'leads':
       ballots.onLeader(member, each.term, voters, voters);
       return checks.onLeader(member, each.term, (index) => each.log[index] ?? -1);
@@ -192,7 +192,7 @@ function tell(checks: Invariants, each: Seen, syncs: number): void {
         logs.onSyncStarted(member, syncs);
         logs.onSyncDone(member, syncs, 'member/wal/0.wal', false);
       }
-      return checks.onPromisedAppend(member, each.index, each.term);
+      return checks.onAppendAcknowledged(member, each.index, each.term);
     case 'commits':
       checks.onQuorum(member, each.index, each.term, voters, voters);
       checks.onCommit(each.term, each.index, each.term);
@@ -200,7 +200,7 @@ function tell(checks: Invariants, each: Seen, syncs: number): void {
     case 'applies':
       return checks.onApply(member, each.index, each.hash, each.digest);
     case 'works': {
-      const calm = { unappliedEntries: 0, watchAnswers: 0, watchControls: 0, overdueNs: 0 };
+      const calm = { unappliedEntries: 0, queuedWatchResponses: 0, watchControls: 0, overdueNs: 0 };
       return upkeep.onGauges(member, { ...calm, ...each });
     }
     case 'members': {
@@ -209,13 +209,13 @@ function tell(checks: Invariants, each: Seen, syncs: number): void {
     }
     case 'compacts':
       return each.hashes.forEach((hash, at) => {
-        const told = { revision: each.revision, compactRevision: each.revision, hash };
-        upkeep.onCompaction(member, at === 1, [told]);
+        const reported = { revision: each.revision, compactRevision: each.revision, hash };
+        upkeep.onCompaction(member, at === 1, [reported]);
       });
     case 'restarts':
       return checks.onRecovered(member, each.term, each.vote, (index) => each.log[index] ?? -1);
-    case 'conduct':
-      return conduct(checks, each);
+    case 'leadership':
+      return reportTerm(checks, each);
     case 'stops':
       return standing.onStopped(member, 'no log', 0);
     case 'panics':
@@ -225,13 +225,13 @@ function tell(checks: Invariants, each: Seen, syncs: number): void {
 
 function broken(seen: readonly Seen[]): Set<InvariantName> {
   const checks = new Invariants(3, (member) => `n${member}`);
-  seen.forEach((each, at) => tell(checks, each, at + 1));
+  seen.forEach((each, at) => report(checks, each, at + 1));
   return new Set(checks.violations.map(({ invariant }) => invariant));
 }
 
 type Of<Kind extends Seen['kind']> = Extract<Seen, { readonly kind: Kind }>;
 
-/** Changes one of a kind: leaves it out, says it otherwise, or says more. */
+/** Mutates one event of a kind by dropping, changing or adding to it. */
 function one<Kind extends Seen['kind']>(
   kind: Kind,
   change: (each: Of<Kind>) => readonly Seen[],
@@ -248,10 +248,13 @@ function one<Kind extends Seen['kind']>(
 
 const other = (member: number): number => (member % 3) + 1;
 
-/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: see below. */
+/**
+ * The type requires a mutant for every invariant. Liveness properties need a running cluster and are tested
+ * below.
+ */
 const mutants: Readonly<
   Record<
-    Exclude<InvariantName, 'duties' | 'housekeeping'>,
+    Exclude<InvariantName, 'liveness' | 'maintenance'>,
     (seen: readonly Seen[], pick: number) => readonly Seen[]
   >
 > = {
@@ -268,7 +271,7 @@ const mutants: Readonly<
     ({ term }) => term > 1,
   ),
   stateMachineSafety: one('applies', (each) => [{ ...each, digest: each.digest + 1 }]),
-  durablePromise: one('restarts', (each) => [{ ...each, log: each.log.slice(0, -1) }]),
+  durableState: one('restarts', (each) => [{ ...each, log: each.log.slice(0, -1) }]),
   quorumDurable: (seen, pick) => {
     const last = seen.filter((each) => each.kind === 'stores').map(({ index }) => index)[pick % 3] as number;
     return seen.map((each) =>
@@ -284,44 +287,44 @@ const mutants: Readonly<
   keptRevisions: one('compacts', (each) => [{ ...each, hashes: [each.revision, each.revision + 1] }]),
   equalHashes: one('compacts', (each) => [{ ...each, hashes: [0, 0] }]),
   boundedQueues: one('works', (each) => [{ ...each, inflightMessages: inflightMessagesMax + 1 }]),
-  goodDisk: one('works', (each) => [each, { kind: 'stops', member: each.member }]),
-  appliedBeforeCampaign: one('conduct', (each) => [{ ...each, wrong: 'appliedBeforeCampaign' }]),
-  leaderStays: one('conduct', (each) => [{ ...each, wrong: 'leaderStays' }]),
-  confirmedReads: one('conduct', (each) => [{ ...each, wrong: 'confirmedReads' }]),
-  leadersRenew: one('conduct', (each) => [{ ...each, wrong: 'leadersRenew' }]),
-  shownEntries: one('conduct', (each) => [{ ...each, wrong: 'shownEntries' }]),
-  logFirst: one('conduct', (each) => [{ ...each, wrong: 'logFirst' }]),
-  claimedLeases: one('conduct', (each) => [{ ...each, wrong: 'claimedLeases' }]),
-  compactionRemoves: one('conduct', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
-  syncedStart: one('conduct', (each) => [{ ...each, wrong: 'syncedStart' }]),
-  bootableDisk: one('conduct', (each) => [{ ...each, wrong: 'bootableDisk' }]),
-  upToDateVotes: one('conduct', (each) => [{ ...each, wrong: 'upToDateVotes' }]),
-  singleChanges: one('conduct', (each) => [{ ...each, wrong: 'singleChanges' }]),
-  handedOn: one('conduct', (each) => [{ ...each, wrong: 'handedOn' }]),
-  resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),
-  neededRefusals: one('conduct', (each) => [{ ...each, wrong: 'neededRefusals' }]),
-  attempts: one('conduct', (each) => [{ ...each, wrong: 'attempts' }]),
-  ownState: one('conduct', (each) => [{ ...each, wrong: 'ownState' }]),
-  uniqueProposals: one('conduct', (each) => [{ ...each, wrong: 'uniqueProposals' }]),
-  leaseTimes: one('conduct', (each) => [{ ...each, wrong: 'leaseTimes' }]),
-  endedWatches: one('conduct', (each) => [{ ...each, wrong: 'endedWatches' }]),
-  audited: one('conduct', (each) => [{ ...each, wrong: 'audited' }]),
+  healthyDisk: one('works', (each) => [each, { kind: 'stops', member: each.member }]),
+  appliedBeforeCampaign: one('leadership', (each) => [{ ...each, wrong: 'appliedBeforeCampaign' }]),
+  leaderStability: one('leadership', (each) => [{ ...each, wrong: 'leaderStability' }]),
+  confirmedReads: one('leadership', (each) => [{ ...each, wrong: 'confirmedReads' }]),
+  leadersRenew: one('leadership', (each) => [{ ...each, wrong: 'leadersRenew' }]),
+  followerCommit: one('leadership', (each) => [{ ...each, wrong: 'followerCommit' }]),
+  logFirst: one('leadership', (each) => [{ ...each, wrong: 'logFirst' }]),
+  claimedLeases: one('leadership', (each) => [{ ...each, wrong: 'claimedLeases' }]),
+  compactionRemoves: one('leadership', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
+  syncedStart: one('leadership', (each) => [{ ...each, wrong: 'syncedStart' }]),
+  bootableDisk: one('leadership', (each) => [{ ...each, wrong: 'bootableDisk' }]),
+  upToDateVotes: one('leadership', (each) => [{ ...each, wrong: 'upToDateVotes' }]),
+  singleChanges: one('leadership', (each) => [{ ...each, wrong: 'singleChanges' }]),
+  watchDelivery: one('leadership', (each) => [{ ...each, wrong: 'watchDelivery' }]),
+  resumedWatches: one('leadership', (each) => [{ ...each, wrong: 'resumedWatches' }]),
+  justifiedRejections: one('leadership', (each) => [{ ...each, wrong: 'justifiedRejections' }]),
+  attempts: one('leadership', (each) => [{ ...each, wrong: 'attempts' }]),
+  ownState: one('leadership', (each) => [{ ...each, wrong: 'ownState' }]),
+  uniqueProposals: one('leadership', (each) => [{ ...each, wrong: 'uniqueProposals' }]),
+  leaseTimes: one('leadership', (each) => [{ ...each, wrong: 'leaseTimes' }]),
+  endedWatches: one('leadership', (each) => [{ ...each, wrong: 'endedWatches' }]),
+  audited: one('leadership', (each) => [{ ...each, wrong: 'audited' }]),
   noPanic: one('works', (each) => [each, { kind: 'panics', member: each.member }]),
 };
 
 const numRuns = Number(process.env['DETCD_RUNS'] ?? 40);
 
-describe('what is seen of a cluster', () => {
-  it('is accepted where nothing is wrong', () => {
-    for (let seed = 1; seed <= numRuns; seed++) expect([...broken(story(seed))], `seed ${seed}`).toEqual([]);
+describe('the observed events of a cluster', () => {
+  it('are accepted if valid', () => {
+    for (let seed = 1; seed <= numRuns; seed++) expect([...broken(validEvents(seed))], `seed ${seed}`).toEqual([]);
   });
 
   it.each(Object.keys(mutants) as (keyof typeof mutants)[])(
-    'is rejected with one thing changed: %s',
+    'is rejected after one mutation: %s',
     (name) => {
       fc.assert(
         fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.nat(), (seed, pick) => {
-          expect([...broken(mutants[name](story(seed), pick))]).toContain(name);
+          expect([...broken(mutants[name](validEvents(seed), pick))]).toContain(name);
         }),
         { numRuns },
       );

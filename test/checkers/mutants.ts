@@ -1,51 +1,53 @@
-/** Whether a checker catches what breaks its guarantees: each has histories in which one thing is not as it was. */
+/**
+ * Mutation tests for checkers: each guarantee has mutants of a valid history that the checker must reject.
+ */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
-/** Drops, doubles, moves or changes one thing; null if the history has no place for it. */
-export type Mutant<Told> = (told: Told, pick: number) => Told | null;
+/** Drops, duplicates, moves or changes one item. Returns null if the history has no suitable item. */
+export type Mutant<History> = (history: History, pick: number) => History | null;
 
-export interface Sensitivity<Told, Guarantee extends string> {
-  /** What was told of something that went as it should. */
-  readonly truth: (size: number, seed: number) => Told;
-  /** The guarantees that it breaks. */
-  readonly judge: (told: Told) => readonly Guarantee[];
-  /** A guarantee without a mutant does not compile. */
-  readonly mutants: Readonly<Record<Guarantee, readonly [Mutant<Told>, ...Mutant<Told>[]]>>;
+export interface Sensitivity<History, Guarantee extends string> {
+  /** Generates a valid history. */
+  readonly truth: (size: number, seed: number) => History;
+  /** Returns the guarantees that a history violates. */
+  readonly check: (history: History) => readonly Guarantee[];
+  /** The type requires a mutant for every guarantee. */
+  readonly mutants: Readonly<Record<Guarantee, readonly [Mutant<History>, ...Mutant<History>[]]>>;
   readonly numRuns: number;
   readonly sizes?: readonly [number, number];
 }
 
-/** Not every history has a place for every mutant: then the next one is taken. */
+/** If a mutant does not apply to a history, up to this many other histories are tried. */
 const triesMax = 20;
 
-export function describeSensitivity<Told, Guarantee extends string>(
+export function describeSensitivity<History, Guarantee extends string>(
   what: string,
-  { truth, judge, mutants, numRuns, sizes: [min, max] = [3, 12] }: Sensitivity<Told, Guarantee>,
+  { truth, check, mutants, numRuns, sizes: [min, max] = [3, 12] }: Sensitivity<History, Guarantee>,
 ): void {
   const holds = (body: (size: number, seed: number) => void): void => {
     fc.assert(fc.property(fc.integer({ min, max }), fc.nat(100_000), body), { numRuns });
   };
   describe(what, () => {
-    it('is accepted when nothing is wrong', () => {
+    it('is accepted if valid', () => {
       holds((size, seed) => {
-        expect(judge(truth(size, seed))).toEqual([]);
+        expect(check(truth(size, seed))).toEqual([]);
       });
     });
 
     it.each(Object.keys(mutants) as Guarantee[])('is rejected with one thing changed: %s', (guarantee) => {
       for (const [at, mutant] of mutants[guarantee].entries()) {
-        let planted = 0;
+        let injected = 0;
         holds((size, seed) => {
-          let told: Told | null = null;
-          for (let each = seed; told === null && each < seed + triesMax; each++) {
-            told = mutant(truth(size, each), seed);
+          let history: History | null = null;
+          for (let each = seed; history === null && each < seed + triesMax; each++) {
+            history = mutant(truth(size, each), seed);
           }
-          if (told === null) return;
-          planted++;
-          expect(judge(told), `mutant ${at}`).toContain(guarantee);
+          if (history === null) return;
+          injected++;
+          expect(check(history), `mutant ${at}`).toContain(guarantee);
         });
-        expect(planted, `places for mutant ${at}`).toBeGreaterThan(numRuns / 4);
+        expect(injected, `places for mutant ${at}`).toBeGreaterThan(numRuns / 4);
       }
     });
   });
@@ -65,7 +67,7 @@ export function without<Item>(items: readonly Item[], at: number): Item[] {
   return items.filter((_, i) => i !== at);
 }
 
-/** Two neighbours change places. */
+/** Swaps two adjacent items. */
 export function swapped<Item>(items: readonly Item[], at: number): Item[] {
   return items.toSpliced(at, 2, items[at + 1] as Item, items[at] as Item);
 }

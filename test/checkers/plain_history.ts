@@ -1,6 +1,7 @@
 /**
- * Histories in the form in which files hold them (docs/reference/checkers.md, "The form of a history"): keys, values and leases are text, and what is not told
- * is left out. Tests write them like that, change them at will, and have them judged by the checkers under the checkers' own names.
+ * Histories in the shape of the file format (docs/reference/checkers.md). Keys, values and lease ids are
+ * strings, and unknown fields are omitted. Tests build and mutate histories in this shape. The wrappers below
+ * convert them and call the checkers of the same name.
  */
 import { fromText } from '../../core/base/bytes.ts';
 import {
@@ -19,17 +20,20 @@ import * as store from '../../sim/services/etcd/checkers/store/check.ts';
 import * as values from '../../sim/services/etcd/checkers/store/without_revisions.ts';
 import * as watching from '../../sim/services/etcd/checkers/watches.ts';
 
-/** All that was recorded of a run from the outside, and what its members' disks said afterwards. */
+/** Everything that clients observed in a run, and optionally what the members' disks held afterwards. */
 export interface EtcdHistory {
   readonly operations: readonly EtcdOperation[];
   readonly watches: readonly WatchRecord[];
-  /** What the members' WALs hold in the end. Absent: nobody looked. */
+  /** The final content of the members' WALs. Absent if not collected. */
   readonly persisted?: readonly PersistedEntry[];
-  /** Absent: the members' clocks ran as they should. */
+  /** The bound on clock drift. Absent if the members' clocks ran at the correct rate. */
   readonly clocks?: ClockBound;
 }
 
-/** How fast and how slow a member's clock may have run, in parts per million; a million slow: it stood still. */
+/**
+ * The maximum drift of a member's clock, in parts per million. A `slowPpm` of one million means a frozen
+ * clock.
+ */
 export interface ClockBound {
   readonly fastPpm: number;
   readonly slowPpm: number;
@@ -44,7 +48,7 @@ export interface PersistedEntry {
 export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd?: string;
-  /** Absent or 0: from the next change on. */
+  /** Absent or 0 to start at the next change. */
   readonly startRevision?: number;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
@@ -52,7 +56,7 @@ export interface WatchRequest {
   readonly progressNotify?: boolean;
 }
 
-/** One watcher from its creation on, with all that it heard in the order it heard it. */
+/** One watcher since its creation, with its responses in arrival order. */
 export interface WatchRecord {
   /** Unique among the watches of a history. */
   readonly id: number;
@@ -65,14 +69,14 @@ export interface WatchRecord {
 
 export interface WatchResponse {
   readonly kind: 'created' | 'events' | 'progress' | 'canceled';
-  /** Of the header. */
+  /** The header revision. */
   readonly revision: number;
   readonly ns: number;
   readonly sequence: number;
   readonly events?: readonly WatchEvent[];
-  /** Of a cancelled watch: the revision below which the store was compacted. */
+  /** For a cancelled watch, the revision below which the store was compacted. */
   readonly compactRevision?: number;
-  /** More of the same revision follows in the next response (a watcher that asked for fragments). */
+  /** More of the same revision follows in the next response (a watcher that requested fragments). */
   readonly fragment?: boolean;
 }
 
@@ -81,20 +85,19 @@ export interface WatchEvent {
   readonly key: string;
   /** Empty for a delete. */
   readonly value: string;
-  /** Of the change. */
+  /** The revision of the change. */
   readonly modRevision: number;
   readonly createRevision?: number;
   readonly version?: number;
   readonly lease?: string;
-  /** Where it was told: whether the key did not exist before. */
+  /** If reported, whether the key did not exist before. */
   readonly isCreate?: boolean;
-  /** Where it was asked for: the pair before the change, null if the store said that there is none (any more). */
+  /** If requested, the pair before the change. Null if there was none or it was compacted. */
   readonly prevKv?: Pair | null;
 }
 
 /**
- * What clients ask of etcd and what they hear, as plain data: the names of etcd's API, keys and values as text, lease ids as
- * decimal text. Left out: leases' checkpoints.
+ * etcd requests and responses as plain data, with the names of etcd's API. Lease checkpoints are not covered.
  */
 export type EtcdRequest =
   | PutRequest
@@ -110,7 +113,7 @@ export interface PutRequest {
   readonly kind: 'put';
   readonly key: string;
   readonly value: string;
-  /** Absent or '0': none; what the key was attached to before is detached. */
+  /** Absent or '0' for no lease, which detaches the key from its previous one. */
   readonly lease?: string;
   readonly prevKv?: boolean;
 }
@@ -124,15 +127,18 @@ export interface RangeRequest {
   readonly limit?: number;
   /** Absent or 0: the newest. */
   readonly revision?: number;
-  /** Answered from one member's state, which may be behind: no promise about real time. */
+  /** Served from one member's possibly stale state, without a real-time guarantee. */
   readonly serializable?: boolean;
   readonly countOnly?: boolean;
   readonly keysOnly?: boolean;
-  /** Absent: pairs come in key order; with a target by that, ascending, but cut to the limit before that (etcd: Range). */
+  /**
+   * If absent, pairs come in key order. With only `sortTarget`, etcd applies the limit first and then sorts
+   * ascending (etcd: Range).
+   */
   readonly sortOrder?: SortOrder;
   /** Absent: the key. */
   readonly sortTarget?: SortTarget;
-  /** Bounds of what is shown, both included; absent or 0: none. `count` counts what they leave out, too. */
+  /** Inclusive revision filters. Absent or 0 for none. `count` also includes the filtered keys. */
   readonly minModRevision?: number;
   readonly maxModRevision?: number;
   readonly minCreateRevision?: number;
@@ -163,17 +169,20 @@ export type TxnOperation = PutRequest | RangeRequest | DeleteRangeRequest | TxnR
 export type CompareTarget = 'value' | 'version' | 'create' | 'mod' | 'lease';
 export type CompareResult = 'equal' | 'notEqual' | 'greater' | 'less';
 
-/** Holds if it holds for the key, with a range for all keys that exist in it. Absent keys: values never compare, numbers are 0. */
+/**
+ * A compare on one key, or on every existing key of a range. For an absent key, value compares fail and
+ * numbers are 0.
+ */
 export interface Compare {
   readonly target: CompareTarget;
   readonly result: CompareResult;
   readonly key: string;
   readonly rangeEnd?: string;
-  /** Text for `value`, a lease id as text for `lease`, else a number. */
+  /** A string for `value` and `lease`, otherwise a number. */
   readonly operand: string | number;
 }
 
-/** `lease` '0' lets the server choose; the answer then tells the id. `ttl` in seconds. */
+/** With `lease` '0' the server chooses the id and returns it. `ttl` is in seconds. */
 interface LeaseGrantRequest {
   readonly kind: 'leaseGrant';
   readonly lease: string;
@@ -195,7 +204,7 @@ interface CompactRequest {
   readonly revision: number;
 }
 
-/** A key with what was told of it. Numbers that were not told are absent; lease '0' is none. */
+/** A key-value pair. Unreported metadata is absent. Lease '0' means none. */
 export interface Pair {
   readonly key: string;
   readonly value: string;
@@ -205,17 +214,20 @@ export interface Pair {
   readonly lease?: string;
 }
 
-/** What the store itself answers with an error: certainly without effect, and it says something about the state. */
+/**
+ * Errors that the store itself returns. The request had no effect, but the error reveals something about the
+ * state.
+ */
 export const etcdErrors = ['compacted', 'futureRevision', 'leaseNotFound', 'leaseExists'] as const;
 export type EtcdError = (typeof etcdErrors)[number];
 
-/** `revision` is the header's. It means nothing for a compaction (etcd's robustness suite ignores it there, too). */
-export type EtcdResponse = EtcdAnswer & {
-  /** The header's: in which term the member was that answered. */
+/** `revision` is the header revision. It is ignored for a compaction, as in etcd's robustness suite. */
+export type EtcdResponse = EtcdResult & {
+  /** The Raft term of the responding member. */
   readonly term?: number;
 };
 
-type EtcdAnswer =
+type EtcdResult =
   | { readonly kind: 'put'; readonly revision?: number; readonly prevKv?: Pair | null }
   | RangeResponse
   | {
@@ -240,7 +252,7 @@ export interface RangeResponse {
   readonly kind: 'range';
   readonly revision?: number;
   readonly kvs: readonly Pair[];
-  /** Of all keys in the range, whatever the limit. */
+  /** The number of keys in the range, regardless of the limit. */
   readonly count?: number;
 }
 
@@ -253,17 +265,17 @@ interface TxnResponse {
 
 export type EtcdOperation = Operation<EtcdRequest, EtcdResponse>;
 
-/** A put that leaves alone some of what its key holds. */
+/** A put that keeps the key's value or lease. */
 export interface KeepingPut extends PutRequest {
   readonly lease: string;
   readonly ignoreValue?: boolean;
   readonly ignoreLease?: boolean;
 }
 
-// --- as checkers read them
+// --- conversion to the checkers' types
 
 export function requestOf(plain: EtcdRequest): history.EtcdRequest {
-  // Most of a long history is no more than that.
+  // Fast path: most requests are plain puts.
   if (plain.kind === 'put' && plain.lease === undefined && plain.prevKv === undefined)
     return { kind: 'put', put: { key: fromText(plain.key), value: fromText(plain.value) } };
   return readRequest(new Fields(1, plain));
@@ -276,7 +288,7 @@ export function operationOf(plain: EtcdOperation): history.EtcdOperation {
     plain.outcome.status === 'ok'
       ? { status: 'ok', output: readResponse(new Fields(1, plain.outcome.output), input) }
       : plain.outcome;
-  // Not by spreading, which makes every operation an object of a shape of its own.
+  // Avoid a spread, which would give each operation its own V8 shape.
   const operation = { id, process, input, callNs, callSequence, returnNs, returnSequence, outcome };
   return client === undefined ? operation : Object.assign(operation, { client });
 }
@@ -332,7 +344,7 @@ export const checkWholeStore = (
   options: Parameters<typeof values.checkWholeStore>[1],
 ): ReturnType<typeof values.checkWholeStore> => values.checkWholeStore(operations.map(operationOf), options);
 
-export const isJudgedByValues = (request: EtcdRequest): boolean =>
-  values.isJudgedByValues(requestOf(request));
+export const isCheckedByValues = (request: EtcdRequest): boolean =>
+  values.isCheckedByValues(requestOf(request));
 
 export const writeJsonLines = (plain: EtcdHistory): string => json.writeJsonLines(historyOf(plain));

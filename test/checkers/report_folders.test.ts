@@ -1,4 +1,4 @@
-/** `detcd check` of folders as etcd's robustness suite writes them, and of what is wrong with them. */
+/** Tests `detcd check` on valid and malformed report directories of etcd's robustness suite. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,7 +54,7 @@ function watch(value: string): object {
   };
 }
 
-/** A report: per client the lines of its operations and of its watches, objects or texts. */
+/** Writes a report with each client's operations and watches, given as objects or raw strings. */
 function report(
   name: string,
   clients: Record<string, { operations?: readonly unknown[]; watches?: readonly unknown[] }>,
@@ -79,7 +79,7 @@ beforeAll(() => {
 afterAll(() => rmSync(root, { recursive: true }));
 
 describe('detcd check FOLDER', () => {
-  it('joins the clients of a report, and judges their watches', () => {
+  it('merges the clients of a report and checks their watches', () => {
     const folder = report('right', {
       'client-1': { operations: first },
       'client-2': { operations: [get(2, 'a', 'x', 20, 2, 2)] },
@@ -87,18 +87,18 @@ describe('detcd check FOLDER', () => {
     });
     const { code, out, err } = detcdHere('check', folder, '--json');
     expect([code, err]).toEqual([0, '']);
-    const [judged] = (
+    const [result] = (
       JSON.parse(out) as {
         files: { operations: number; form: string; checks: { id: string; detail: { message: string } }[] }[];
       }
     ).files;
-    expect(judged).toMatchObject({ operations: 3, form: "etcd's robustness report" });
-    expect(judged?.checks.find(({ id }) => id === 'watch/reliable')?.detail.message).toBe(
+    expect(result).toMatchObject({ operations: 3, form: "etcd's robustness report" });
+    expect(result?.checks.find(({ id }) => id === 'watch/reliable')?.detail.message).toBe(
       '1 event of 1 watch',
     );
   });
 
-  it('reads reports of etcd 3.7, over many lines, with fields of its own', () => {
+  it('reads the multi-line reports of etcd 3.7, with their extra fields', () => {
     const keys = (fields: object): object => ({
       ...get(2, 'a', '', 20, 2, 2),
       Input: {
@@ -119,16 +119,16 @@ describe('detcd check FOLDER', () => {
     });
     expect(detcdHere('check', odd)).toMatchObject({
       code: 2,
-      err: expect.stringContaining('line 61: expected field Input.Range.Reverse to be left out') as string,
+      err: expect.stringContaining('line 61: expected field Input.Range.Reverse to be omitted') as string,
     });
   });
 
-  it('takes the folder of a single client', () => {
+  it('accepts the directory of a single client', () => {
     const folder = report('single', { 'client-1': { operations: first } });
     expect(detcdHere('check', join(folder, 'client-1')).code).toBe(0);
   });
 
-  it('tells a lie between two clients, in words, as a page and as data', () => {
+  it('reports a violation between two clients as text, HTML and JSON', () => {
     const folder = report('stale', {
       'client-1': { operations: first },
       'client-2': { operations: [get(2, 'b', 'other', 60, 3, 3)] },
@@ -144,27 +144,27 @@ describe('detcd check FOLDER', () => {
     expect(violations[0]?.data).toBeTruthy();
   });
 
-  it('tells what a watch heard that nobody wrote', () => {
+  it('reports a watch event for a value that was never written', () => {
     const folder = report('phantom', { 'client-1': { operations: first, watches: [watch('z')] } });
     const { code, out } = detcdHere('check', folder);
     expect(code).toBe(1);
     expect(out).toContain('watch 1 of client-1');
   });
 
-  it('tells what is wrong with a report, by file and line, with exit code 2', () => {
+  it('reports a malformed report by file and line, with exit code 2', () => {
     const cut = report('cut', { 'client-1': { operations: [...first, '{"ClientId":1,"Inp'] } });
     const odd = report('odd', {
       'client-1': { operations: [{ ClientId: 1, Input: { Type: 'fly' }, Call: 1 }] },
     });
-    const heard = report('heard', { 'client-1': { operations: first, watches: [{ Request: {} }] } });
+    const badWatch = report('bad-watch', { 'client-1': { operations: first, watches: [{ Request: {} }] } });
     const none = report('none', { 'client-1': {}, other: { operations: first } });
     for (const [folder, message] of [
       [
         cut,
-        join('client-1', 'operations.json: line 3: expected a whole JSON object, found one that breaks off'),
+        join('client-1', 'operations.json: line 3: expected a whole JSON object, found a truncated one'),
       ],
       [odd, join('client-1', 'operations.json: line 1: expected field Input.Type to be one of range')],
-      [heard, join('client-1', 'watch.json: line 1: expected field Request.Key to be a text')],
+      [badWatch, join('client-1', 'watch.json: line 1: expected field Request.Key to be a text')],
       [none, "expected a report of etcd's robustness suite"],
       [join(root, 'absent'), "can't read it: no such file or directory"],
     ] as const) {

@@ -38,7 +38,7 @@ const dequeue = (value: string, revision: number) => [
   note('queue-taking'),
   note('queue-took', { value, revision }),
 ];
-const hold = (token: number) => ({ token, askedNs: 0, sureUntilNs: nsPerSecond });
+const hold = (token: number) => ({ token, requestedNs: 0, sureUntilNs: nsPerSecond });
 const elected = (token: number) => [
   note('election-won', hold(token), token),
   note('election-sure', hold(token), token),
@@ -61,15 +61,15 @@ const transaction = (step: object, isCommitted: boolean) => [
   note('committed', isCommitted),
 ];
 const syncedRead = [
-  note('asks', { path: '/a' }),
+  note('read-started', { path: '/a' }),
   note('read', { path: '/a', zxid: 1, epoch: 1, isSynced: true }),
 ];
 
 function v2Call(id: number, input: object, node: object): Note[] {
   const outcome = { status: 'ok', output: { error: null, node, prevNode: null } };
   return [
-    note('v2-asked', { id, input, callNs: 10 * id, callSequence: 0 }),
-    note('v2-told', { id, outcome, returnNs: 10 * id + 5, returnSequence: 1 }),
+    note('v2-request', { id, input, callNs: 10 * id, callSequence: 0 }),
+    note('v2-response', { id, outcome, returnNs: 10 * id + 5, returnSequence: 1 }),
   ];
 }
 
@@ -95,10 +95,10 @@ function v2Watched(request: object, ...events: readonly object[]): Partial<Obser
     callNs: 0,
   };
   return noted(
-    note('v2-watch-asked', { ...defaults, ...request }),
+    note('v2-watch-request', { ...defaults, ...request }),
     v2Set(1),
     v2Set(2),
-    events.map((event) => note('v2-watch-heard', { id: 1, event })),
+    events.map((event) => note('v2-watch-event', { id: 1, event })),
   );
 }
 
@@ -126,7 +126,7 @@ const violating: Readonly<Record<string, Partial<Observed>>> = {
   'election/single-leader': noted(elected(1), elected(2)),
   'etcd/client-isolation': noted(note('disturbed', { error: null, kind: 'put', key: 'a', waitedMs: 5000 })),
   'etcd/history-retention': noted(note('wrong', verbatim('compacted too early'))),
-  'etcd/prompt-responses': noted(note('late-answer', { what: 'put', ms: 5000 })),
+  'etcd/prompt-responses': noted(note('slow-response', { what: 'put', ms: 5000 })),
   'etcd/space-alarm': noted(Array.from({ length: 101 }, () => note('full'))),
   'etcd/txn-atomicity': noted(note('mixed-group', { group: 1, values: ['a', 'b'] })),
   'lease/holder-keeps-lease': noted(note('vanished')),
@@ -179,7 +179,7 @@ const violating: Readonly<Record<string, Partial<Observed>>> = {
   'v2-watch/start-index': v2Watched({ waitIndex: 2 }, v2Event(1)),
   'v2-watch/truthful': v2Watched({}, v2Event(1), v2Event(2), v2Event(3)),
   'v2/linearizability': noted(v2Set(1), v2Call(2, { kind: 'get', key: '/k/1' }, { value: 'never written' })),
-  'zookeeper/complete-watches': noted(note('told', { last: 1, version: 3 })),
+  'zookeeper/complete-watches': noted(note('notified', { last: 1, version: 3 })),
   'zookeeper/fresh-reads': noted(note('wrote', { path: '/a', zxid: 2 }, 2), syncedRead),
   'zookeeper/lock-progress': anHourLater,
   'zookeeper/monotonic-reads': noted(note('back', verbatim('a read went back'))),

@@ -14,9 +14,9 @@ function run(scenarioName: string, bugs: readonly BugId[]) {
   return { ...info, status };
 }
 
-describe('what members do behind the scenes', () => {
+describe('the internal behaviour of members', () => {
   it.each<readonly [BugId]>([['respond-before-fsync'], ['self-counted-at-append']])(
-    "%s is seen with the first write that is on no quorum's disks, and the run goes on",
+    '%s is detected at the first write that is not durable on a quorum, and the run continues',
     (bug) => {
       const { status, verdict, summary } = run('calm-days', [bug]);
       expect(status('raft/commit-quorum')?.status).toBe('violated');
@@ -25,7 +25,7 @@ describe('what members do behind the scenes', () => {
     },
   );
 
-  it('is looked at after every event of a run without a bug, and holds', () => {
+  it('is checked after every event, and passes in a run without a bug', () => {
     const { status, verdict } = run('calm-days', []);
     expect(verdict.violations).toEqual([]);
     for (const name of [

@@ -36,11 +36,11 @@ describe('sessions', () => {
       ? 0
       : (outcome.output.revision ?? 0);
 
-  it('of real histories are accepted, and rejected where an answer is from before the last one', () => {
-    let planted = 0;
+  it('of real histories are accepted, and rejected if a response is older than the previous one', () => {
+    let injected = 0;
     const broken = new Set<string>();
     const property = fc.property(seeds, fc.nat(), fc.boolean(), (seed, pick, onlyReads) => {
-      // Who writes breaks the promise about that first.
+      // With writes, read-your-writes would be violated first.
       const history = realStoreHistory(shape, drawFrom(seed)).filter(
         ({ input }) => !onlyReads || input.kind === 'range',
       );
@@ -62,10 +62,10 @@ describe('sessions', () => {
       const { violations } = checkSessions(history.map((each) => (each === victim ? back : each)));
       expect(violations[0]?.operations).toContain(victim.id);
       for (const { guarantee } of violations) broken.add(guarantee);
-      planted++;
+      injected++;
     });
     fc.assert(property, { numRuns });
-    expect(planted).toBeGreaterThan(numRuns / 2);
+    expect(injected).toBeGreaterThan(numRuns / 2);
     expect([...broken].toSorted(byName)).toEqual(Object.keys(sessionGuarantees).toSorted(byName));
   });
 });
@@ -87,7 +87,7 @@ describe('leases', () => {
     returnSequence: 2 * id + 1,
     outcome: { status: 'ok', output },
   });
-  /** Granted for 5 s, renewed `gaps` ms after each other, then left alone: what somebody finds `afterMs` after the last. */
+  /** A 5 s lease is renewed at intervals of `gaps` ms, and observed `afterMs` after the last renewal. */
   const life = (gaps: readonly number[], afterMs: number, alive: boolean): EtcdOperation[] => {
     const grant: EtcdRequest = { kind: 'leaseGrant', lease: '7', ttl: 5 };
     const out = [operation(1, 0, 10, grant, { kind: 'leaseGrant', lease: '7', ttl: 5, revision: 1 })];
@@ -98,16 +98,16 @@ describe('leases', () => {
       out.push(operation(out.length + 1, now, now + 10, renew, { kind: 'leaseKeepAlive', ttl: 5 }));
     }
     const put: EtcdRequest = { kind: 'put', key: 'k', value: 'v', lease: '7' };
-    const answer: EtcdResponse = alive
+    const response: EtcdResponse = alive
       ? { kind: 'put', revision: 2 }
       : { kind: 'error', error: 'leaseNotFound' };
-    return [...out, operation(out.length + 1, now + afterMs, now + afterMs + 10, put, answer)];
+    return [...out, operation(out.length + 1, now + afterMs, now + afterMs + 10, put, response)];
   };
   const broken = (operations: EtcdOperation[]): string[] =>
     checkLeases({ operations }, { graceNs: 2 * nsPerSecond }).violations.map(({ guarantee }) => guarantee);
   const gaps = fc.array(fc.integer({ min: 100, max: 4900 }), { maxLength: 6 });
 
-  it('live for their time, and not much longer, whatever renewed them', () => {
+  it('live for their TTL and not much longer, however they were renewed', () => {
     const caught = new Set<string>();
     const found = (operations: EtcdOperation[]): string[] => {
       const names = broken(operations);
@@ -122,7 +122,7 @@ describe('leases', () => {
         (g, soon, late) => {
           expect(broken(life(g, soon, true))).toEqual([]);
           expect(broken(life(g, late, false))).toEqual([]);
-          // Within the time that the grant gave nobody need have renewed it.
+          // Within the initial TTL, the grant alone is violated, regardless of renewals.
           const age = g.reduce((sum, gap) => sum + gap, soon);
           const early = age < 4980 ? 'notEarly' : age > 5030 ? 'renewed' : expect.any(String);
           expect(found(life(g, soon, false))).toEqual([early]);

@@ -5,8 +5,8 @@ import { nsPerMs, requestTimeoutMs } from '../../core/limits.ts';
 import { Proposer } from '../../core/server/pending.ts';
 import { makeV2Request } from '../../core/store/v2/request.ts';
 
-describe('what waits for a leader', () => {
-  it('is given up when its time is over, whether or not somebody waits for it', () => {
+describe('a request that waits for a leader', () => {
+  it('is dropped at its timeout, whether or not a client still waits for it', () => {
     const proposer = new Proposer(nodeId(1), () => []);
     const request = makeV2Request({ method: fromText('SYNC') });
     for (let tick = 0; tick < 100; tick++) proposer.proposeV2(request, tick * nsPerMs);

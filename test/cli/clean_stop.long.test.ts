@@ -4,7 +4,7 @@ import type { Token } from '../../core/ports.ts';
 import { Tokens } from '../../core/server/ports.ts';
 import { CleanStop } from '../../core/server/running.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { examine } from '../../cli/data_directory/import_directory.ts';
+import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import { type DiskImage, imageAfterCrash, loadImage } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
@@ -41,12 +41,12 @@ function imageOf(run: Run, member: number): DiskImage {
 function examined(image: DiskImage) {
   const { disk } = new DiskBench('look');
   loadImage(disk, image);
-  return examine(disk);
+  return inspectDirectory(disk);
 }
 
 describe('a clean stop', () => {
-  // Snapshots every 50 entries, so that some stops come while one is made.
-  it('leaves all that was applied, in the backend too, whenever it comes; a power loss does not', () => {
+  // This scenario snapshots every 50 entries, so some stops interrupt a snapshot.
+  it('persists all applied entries in the backend whenever it happens, unlike a power loss', () => {
     let behind = 0;
     let snapshots = 0;
     for (let ms = 2000; ms < 2600; ms += 80) {
@@ -67,7 +67,7 @@ describe('a clean stop', () => {
       expect(faults).toEqual([]);
       expect(saved).toBe(appliedIndex);
       expect(wal.hardState.commit).toBeGreaterThanOrEqual(appliedIndex);
-      // No snapshot is left half made.
+      // No snapshot is left incomplete.
       snapshots += snaps.length;
       expect(snaps.filter(({ status }) => status !== 'valid')).toEqual([]);
       const { node, cluster } = wal;
@@ -85,42 +85,42 @@ describe('a clean stop', () => {
     expect(snapshots).toBeGreaterThan(3);
   });
 
-  it('finishes the snapshot that is being made, then syncs the log, then commits the backend', () => {
-    const asked: (readonly [string, Token])[] = [];
+  it('finishes the pending snapshot, then syncs the WAL, then commits the backend', () => {
+    const requested: (readonly [string, Token])[] = [];
     const maker = { busy: true };
     const stop = new CleanStop({
       maker,
-      wal: { sync: (token) => void asked.push(['log', token]) },
-      backend: { commit: (token) => void asked.push(['backend', token ?? -1]) },
+      wal: { sync: (token) => void requested.push(['log', token]) },
+      backend: { commit: (token) => void requested.push(['backend', token ?? -1]) },
       tokens: new Tokens(),
     });
     stop.onSynced(3);
-    expect(asked).toEqual([]);
+    expect(requested).toEqual([]);
     maker.busy = false;
     stop.onSynced(11);
-    const [log] = asked;
-    expect(asked).toEqual([['log', log?.[1]]]);
-    // Completions of others.
+    const [log] = requested;
+    expect(requested).toEqual([['log', log?.[1]]]);
+    // Completions with other tokens are ignored.
     stop.onSynced(19);
     stop.onSynced(27);
-    expect(asked).toHaveLength(1);
+    expect(requested).toHaveLength(1);
     stop.onSynced(log?.[1] ?? -1);
-    const [, backend] = asked;
+    const [, backend] = requested;
     expect(backend?.[0]).toBe('backend');
     stop.onSynced(35);
     expect(stop.done).toBe(false);
     stop.onSynced(backend?.[1] ?? -1);
     expect(stop.done).toBe(true);
-    expect(asked).toHaveLength(2);
+    expect(requested).toHaveLength(2);
   });
 
-  it('takes nothing any more from its beginning on, and whoever waited learns that the outcome is open', () => {
+  it('rejects new work immediately, and leaves pending requests with an unknown outcome', () => {
     const run = started('long-way-back', '4');
     run.runUntil(3000 * nsPerMs);
     const leader = clusterOf(run).leader();
     const process = processOf(run, leader);
     const member = process.requireMember();
-    // Until the leader works on a client's write.
+    // Run until the leader has a client's write in flight.
     const { calls } = clusterOf(run).history;
     const open = (): boolean =>
       calls.some(({ outcome, request }) => outcome === null && request.kind === 'put');
@@ -135,13 +135,13 @@ describe('a clean stop', () => {
     expect(terminateMember(run, leader)).toBe(true);
     expect(member.appliedIndex).toBe(applied);
     run.runUntil(8000 * nsPerMs);
-    // The others went on without it.
+    // The other members have elected a new leader.
     expect(clusterOf(run).leader()).not.toBe(leader);
     expect(clusterOf(run).leader()).not.toBe(0);
     expect(clusterOf(run).violations).toEqual([]);
   });
 
-  it('can not come to its end on a disk that completes nothing', () => {
+  it('cannot finish while the disk is stalled', () => {
     const run = started('calm-days', '5');
     run.runUntil(2000 * nsPerMs);
     run.injector.apply({ kind: 'diskStall', member: 1 });
@@ -154,7 +154,7 @@ describe('a clean stop', () => {
   });
 });
 
-it('a directory of a cluster with users goes on: clients have the rights of its root', () => {
+it("an imported directory with auth enabled runs, and clients get root's permissions", () => {
   const run = started('auth-churn', '1');
   run.runUntil(4000 * nsPerMs);
   expect(processOf(run, 2).requireMember().state?.auth.enabled).toBe(true);

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { type Ran, bin, detcdHere, detcdIn } from './run_here.ts';
+import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
 import { commands } from '../../cli/command_line.ts';
 
 let folder = '';
@@ -14,14 +14,14 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-function detcd(...args: string[]): Ran {
+function detcd(...args: string[]): CliResult {
   return detcdIn(folder, ...args);
 }
 
 const short = ['--members', '3', '--clients', '2', '--duration', '3s'];
 
 describe('detcd', () => {
-  it('helps: alone, with --help, and per command', () => {
+  it('prints help without arguments, with --help, and for each command', () => {
     expect(detcd().code).toBe(2);
     expect(detcdHere('--help')).toMatchObject({ code: 0, err: '' });
     for (const { name: command } of commands.filter(({ name }) => name !== 'ctl')) {
@@ -32,27 +32,27 @@ describe('detcd', () => {
     expect(detcd('--version').out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
 
-  it('lists at least six scenarios, for people and as JSON', () => {
+  it('lists at least six scenarios, as text and as JSON', () => {
     const names = (JSON.parse(detcdHere('list', '--json').out) as { name: string }[]).map(({ name }) => name);
     expect(names.length).toBeGreaterThanOrEqual(6);
     const { out } = detcdHere('list');
     for (const name of names) expect(out).toContain(name);
   });
 
-  it('runs, writes a trace and a timeline, and prints how to do it again', () => {
+  it('runs a scenario, writes a trace and a report, and prints the reproduce command', () => {
     const { code, out, err } = detcd('run', 'leader-isolated', '--seed', '3', ...short, '--out', 'first');
     expect(err).toBe('');
     expect(code).toBe(0);
     expect(out).toContain('PASSED');
-    const again = /again\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
+    const reproduce = /reproduce\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
     const digest = /digest ([0-9a-f]{16})/.exec(out)?.[1] ?? 'none';
-    const repeated = detcd(...again.split(' '), '--no-out', '--json');
+    const repeated = detcd(...reproduce.split(' '), '--no-out', '--json');
     expect((JSON.parse(repeated.out) as { digest: string }).digest).toBe(digest);
     const page = readFileSync(join(folder, 'first', 'timeline.html'), 'utf8');
     expect(page).toContain(readFileSync(join(folder, 'first', 'trace.detcd')).toString('base64'));
   });
 
-  it('finds the planted bug, says so in words, and the printed line and the trace are red again', () => {
+  it('explains an injected bug, and both the reproduce command and the trace fail again', () => {
     const first = detcd(
       'run',
       'power-failure',
@@ -68,26 +68,26 @@ describe('detcd', () => {
       'red',
     );
     expect(first.code).toBe(1);
-    // What is told first, by a client's operations or by the disks, depends on the seed. However the lines break.
-    const said = first.out.replaceAll(/\s+/g, ' ');
-    expect(said).toMatch(
-      /VIOLATED (history\/linearizability .* by c\d had returned at [\d.]+ s|raft\/commit-quorum .* not on the disks of n1)/,
+    // The seed decides which check fails first. Whitespace is normalized to ignore line wrapping.
+    const output = first.out.replaceAll(/\s+/g, ' ');
+    expect(output).toMatch(
+      /(history\/linearizability|raft\/commit-quorum): .* FAILED \1/,
     );
-    const again = /again\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
-    const second = detcdHere(...again.split(' '), '--no-out');
+    const reproduce = /reproduce\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
+    const second = detcdHere(...reproduce.split(' '), '--no-out');
     expect(second.code).toBe(1);
     const digest = /digest ([0-9a-f]{16})/;
     expect(digest.exec(second.out)?.[1]).toBe(digest.exec(first.out)?.[1]);
     const replayed = detcdHere('replay', join(folder, 'red', 'trace.detcd'));
     expect(replayed.code).toBe(1);
-    expect(replayed.out).toContain('SAME');
+    expect(replayed.out).toContain('identical to');
   });
 
   it('replays a trace to the same digest, gzipped or not', () => {
     detcd('run', 'rolling-restart', ...short, '--out', 'replayed');
     const trace = join(folder, 'replayed', 'trace.detcd');
     const { code, out } = detcd('replay', trace);
-    expect(out).toContain('SAME');
+    expect(out).toContain('identical to');
     expect(code).toBe(0);
     writeFileSync(join(folder, 'raw.detcd'), gunzipSync(readFileSync(trace)));
     expect(
@@ -103,7 +103,7 @@ describe('detcd', () => {
     expect(new Set(Object.values(digests)).size).toBe(1);
   });
 
-  it('ends quietly when whoever reads its output has seen enough', () => {
+  it('exits quietly when the reader of its output closes the pipe', () => {
     // More than a pipe holds.
     expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
     const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
@@ -141,22 +141,22 @@ describe('detcd', () => {
     [['run', 'split-vote', '--duration', '999h'], '--duration: expected a time from 1s to 24h'],
     [
       ['run', 'split-vote', '--bug', 'gremlin'],
-      'there is no planted bug "gremlin". `detcd bugs` shows all of them.',
+      'there is no injectable bug "gremlin". `detcd bugs` lists them.',
     ],
-    [['list', 'extra'], 'too many arguments'],
-    [['check', 'split-vote'], 'say what to check: --determinism'],
+    [['list', 'no-such-word'], 'no scenario matches "no-such-word"'],
+    [['check', 'split-vote'], 'Add --determinism'],
     [['replay'], "missing required argument 'TRACE'"],
     [['replay', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
     [['replay', '.'], '.: expected a trace file, found a directory'],
-  ])('answers %j with a sentence and exit code 2', (args, sentence) => {
+  ])('rejects %j with a message and exit code 2', (args, message) => {
     const { code, out, err } = detcdHere(...args);
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect(err).not.toMatch(/\n\s+at /);
     expect(out).toBe('');
     expect(code).toBe(2);
   });
 
-  it('names a damaged or foreign file, what was expected and what was found', () => {
+  it('names a damaged or foreign file, with what was expected and found', () => {
     detcd('run', 'split-vote', ...short, '--out', 'sound');
     const sound = gunzipSync(readFileSync(join(folder, 'sound', 'trace.detcd')));
     const damaged = Buffer.from(sound);
@@ -185,7 +185,7 @@ describe('detcd', () => {
     }
   });
 
-  it('says why it can not write', () => {
+  it('reports why it cannot write its output', () => {
     writeFileSync(join(folder, 'in-the-way'), '');
     const { code, err } = detcd('run', 'split-vote', ...short, '--out', 'in-the-way');
     expect(err).toMatch(/^--out in-the-way: can't write there: /);

@@ -26,7 +26,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe('detcd convert', () => {
-  it.each(['lines.jsonl', 'lines.jsonl.gz'])('to %s and back is the same trace', (lines) => {
+  it.each(['lines.jsonl', 'lines.jsonl.gz'])('round-trips a trace through %s', (lines) => {
     expect(detcdHere('convert', at('run.detcd'), at(lines))).toMatchObject({ code: 0, err: '' });
     const { code, out } = detcdHere('convert', at(lines), at('again.detcd'), '--json');
     expect(code).toBe(0);
@@ -44,7 +44,7 @@ describe('detcd convert', () => {
     expect(traceEvents.length).toBeGreaterThan(500);
   });
 
-  it('gives other commands JSON lines to read, too', () => {
+  it('writes JSON lines that other commands can read', () => {
     detcdHere('convert', at('run.detcd'), at('lines.jsonl'));
     expect(detcdHere('diff', at('run.detcd'), at('lines.jsonl')).out).toContain('SAME');
   });
@@ -52,13 +52,13 @@ describe('detcd convert', () => {
   it.each([
     [[], "missing required argument 'TRACE'"],
     [['run.detcd'], "missing required argument 'FILE'"],
-    [['run.detcd', 'run.xml'], 'expected a name that ends with .detcd, .jsonl.gz, .jsonl, .json, .html'],
+    [['run.detcd', 'run.xml'], 'unknown extension. Use one of .detcd, .jsonl.gz, .jsonl, .json, .html'],
     [['no.detcd', 'run.jsonl'], "can't read it"],
     [['run.detcd', 'missing/run.jsonl'], "can't write it"],
-  ])('refuses %j with a sentence', (names, sentence) => {
+  ])('rejects %j with a message', (names, message) => {
     const { code, err } = detcdHere('convert', ...names.map(at));
     expect(code).toBe(2);
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect(err).not.toContain('    at ');
   });
 

@@ -31,21 +31,21 @@ function written(name: string, file: RunFile): string {
 }
 
 describe('detcd diff', () => {
-  it('says that two runs are the same', () => {
+  it('reports identical runs', () => {
     const a = written('a', run());
     const { code, out } = detcdHere('diff', a, written('same', run()));
     expect(out).toContain('SAME');
     expect(code).toBe(0);
   });
 
-  it('takes the folder that a run was written to', () => {
+  it("accepts a run's output folder", () => {
     mkdirSync(join(folder, 'run'));
     const trace = written(join('run', 'trace.detcd'), run());
     expect(detcdHere('diff', join(folder, 'run'), trace)).toMatchObject({ code: 0, err: '' });
     expect(detcdHere('diff', folder, trace).err).toContain('found a directory without trace.detcd');
   });
 
-  it('names the first event that differs, what stands before it, and both sides', () => {
+  it('shows the first differing event, the events before it, and both continuations', () => {
     const first = run();
     const { faultSchedule } = first.info;
     const crash = { kind: 'crash', member: 2, mode: 'drop', atNs: 1_500_000_000 } as const;
@@ -57,8 +57,8 @@ describe('detcd diff', () => {
     expect(found.before).toHaveLength(3);
     expect(found.b[0]).toBe('1.500000 s world: crash n2, unsynced writes are lost');
     expect(found.a[0]).not.toBe(found.b[0]);
-    expect(found.heads.join()).toMatch(/^intervention \d+: .*at 1\.500 s {2}crash n2/);
-    // By hand, without digests.
+    expect(found.heads.join()).toMatch(/^fault \d+: .*at 1\.500 s {2}crash n2/);
+    // Find the same event by a linear scan, without digests.
     let same = 0;
     const facts = ({ trace }: RunFile, at: number): unknown =>
       [trace.timesNs[at], trace.kinds[at], trace.lanes[at], trace.causes[at]].join();
@@ -70,7 +70,7 @@ describe('detcd diff', () => {
     expect(text).toContain(`\n  B ${found.b[0]}`);
   });
 
-  it('tells of other options and seeds', () => {
+  it('reports different options and seeds', () => {
     const [a, b] = [written('a', run()), written('other', run({ seed: '2', clients: 1 }))];
     const { out, code } = detcdHere('diff', a, b);
     expect(code).toBe(1);
@@ -84,9 +84,9 @@ describe('detcd diff', () => {
     [['a', 'b', 'c'], 'too many arguments'],
     [['missing.detcd', 'b'], "missing.detcd: can't read it: no such file or directory"],
     [['a', 'b', '--rows', '0'], '--rows: expected a whole number from 1 to 1000, got "0"'],
-  ])('answers %j with a sentence and exit code 2', (args, sentence) => {
+  ])('rejects %j with a message and exit code 2', (args, message) => {
     const { code, err, out } = detcdHere('diff', ...args);
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect({ code, out }).toEqual({ code: 2, out: '' });
   });
 });
@@ -102,7 +102,7 @@ describe('the first different event', () => {
     return { info, trace };
   };
 
-  it('is the one with another text, although texts have numbers', () => {
+  it('is found when only a string differs, and not its index in the string table', () => {
     const a = traced(['x', 'y', 'x', 'z']);
     expect(firstDifferentEvent(a, traced(['x', 'y', 'x', 'z']))).toBe(null);
     expect(firstDifferentEvent(a, traced(['x', 'y', 'x', 'other']))).toBe(3);
@@ -111,7 +111,7 @@ describe('the first different event', () => {
     expect(firstDifferentEvent(a, traced(['x', 'y', 'y', 'z']))).toBe(2);
   });
 
-  it('is the end of the shorter one', () => {
+  it('is the end of the shorter trace if that is a prefix of the other', () => {
     const a = traced(['x', 'y', 'x']);
     expect(firstDifferentEvent(a, traced(['x', 'y']))).toBe(2);
     expect(firstDifferentEvent(traced([]), a)).toBe(0);

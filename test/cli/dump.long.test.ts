@@ -11,7 +11,7 @@ import { Backend } from '../../core/storage/backend/backend.ts';
 import { verifyWal } from '../../core/storage/wal/recover.ts';
 import { dumpWal } from '../../cli/data_directory/member_files.ts';
 import { logsText } from '../../cli/commands/dump_logs.ts';
-import { entryWords } from '../../cli/data_directory/entry_text.ts';
+import { describeEntry } from '../../cli/data_directory/entry_text.ts';
 import { writeImage } from '../../cli/commands/export.ts';
 import {
   firstDifference,
@@ -32,9 +32,9 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const whole = (): string => join(folder, 'whole');
-const shown = (text: string): string => text.replaceAll(`${folder}/`, '');
+const normalize = (text: string): string => text.replaceAll(`${folder}/`, '');
 
-/** A copy of the directory with something done to it. */
+/** Copies the data directory and applies `damage` to the copy. */
 function damaged(name: string, damage: (directory: string) => void): string {
   const directory = join(folder, name);
   cpSync(whole(), directory, { recursive: true });
@@ -59,7 +59,7 @@ function flip(bytes: Uint8Array, at: number): void {
 }
 
 describe('detcd dump-logs', () => {
-  it('tells what a log holds', () => {
+  it('prints the contents of a WAL', () => {
     expectTranscript(
       'dump_logs',
       [
@@ -68,20 +68,20 @@ describe('detcd dump-logs', () => {
         ['dump-logs', whole(), '--from', '100'],
         ['dump-logs', join(whole(), 'member/wal'), '--from', '18', '--json'],
       ],
-      shown,
+      normalize,
     );
   });
 
-  it('tells the way out of a joint configuration from an empty change that enters one', () => {
-    const wordsOf = (transition?: ConfChangeTransition): string => {
+  it('distinguishes leaving a joint configuration from an empty change that enters one', () => {
+    const describeChange = (transition?: ConfChangeTransition): string => {
       const change = encodeConfChangeV2(makeConfChangeV2([], transition));
-      return JSON.stringify(entryWords(makeEntry(1, 1, EntryType.confChangeV2, change)));
+      return JSON.stringify(describeEntry(makeEntry(1, 1, EntryType.confChangeV2, change)));
     };
-    expect(wordsOf()).toContain('leave the joint configuration');
-    expect(wordsOf(ConfChangeTransition.jointExplicit)).toContain('no change (joint, left on request)');
+    expect(describeChange()).toContain('leave the joint configuration');
+    expect(describeChange(ConfChangeTransition.jointExplicit)).toContain('no change (joint, left on request)');
   });
 
-  it('takes a data directory, its member, its wal, and a bare folder of log files', () => {
+  it('accepts a data directory, its member or wal subdirectory, or a folder of WAL files', () => {
     const { out } = detcdHere('dump-logs', whole());
     for (const below of ['member', 'member/wal', 'member/wal/']) {
       expect(detcdHere('dump-logs', join(whole(), below)).out).toBe(out);
@@ -94,7 +94,7 @@ describe('detcd dump-logs', () => {
     expect(alone).not.toContain('.snap');
   });
 
-  it('prints nothing that a terminal would obey, and no passwords', () => {
+  it('prints no terminal control characters and no passwords', () => {
     const { out } = detcdHere('dump-logs', whole());
     // oxlint-disable-next-line no-control-regex
     expect(out).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/);
@@ -103,7 +103,7 @@ describe('detcd dump-logs', () => {
     expect(out).not.toMatch(/secret|hunter2|abcdefghijklmnop/);
   });
 
-  it('names damage by file and offset, and prints all before it', () => {
+  it('reports damage by file and offset, and prints the entries before it', () => {
     const torn = damaged('torn', (directory) => {
       const last = walFiles(directory).at(-1) as string;
       truncateSync(last, readFileSync(last).length - 20);
@@ -127,11 +127,11 @@ describe('detcd dump-logs', () => {
     expectTranscript(
       'dump_logs_damaged',
       [torn, flipped, early, hole, stale, snap].map((directory) => ['dump-logs', directory, '--from', '17']),
-      shown,
+      normalize,
     );
   });
 
-  it('prints however many entries there are', () => {
+  it('prints 200,000 entries', () => {
     const count = 200_000;
     const entries = Array.from({ length: count }, (_, i) => ({
       entry: makeEntry(1, i + 1),
@@ -140,10 +140,10 @@ describe('detcd dump-logs', () => {
     const wal = { ...dumpWal(new ReadOnlyDisk(whole()), 'member/wal'), entries };
     const text = logsText({ wal, snaps: [], selection: { from: 0, limit: Infinity } }, (plain) => plain);
     expect(text).toContain(`entries: 200,000, index 1 to ${count}`);
-    expect(text).toContain('\n  200000     1  empty: a leader opened its term');
+    expect(text).toContain('\n  200000     1  empty: the first entry of a leader\'s term');
   });
 
-  it('a cut at any byte of the last file loses only what stands behind it, and never throws', () => {
+  it('loses only the entries after a truncation at any byte of the last file, and never throws', () => {
     const directory = damaged('cut-anywhere', () => {});
     const last = walFiles(directory).at(-1) as string;
     const bytes = readFileSync(last);
@@ -161,7 +161,7 @@ describe('detcd dump-logs', () => {
 });
 
 describe('detcd dump-db', () => {
-  it('tells what a database holds, bucket by bucket', () => {
+  it('prints the contents of a database, bucket by bucket', () => {
     const buckets = ['key', 'meta', 'lease', 'auth', 'authUsers', 'authRoles', 'alarm', 'cluster', 'members'];
     expectTranscript(
       'dump_db',
@@ -172,11 +172,11 @@ describe('detcd dump-db', () => {
         ['dump-db', whole(), 'key', '--limit', '1', '--json'],
         ['dump-db', whole(), 'nonsense'],
       ],
-      shown,
+      normalize,
     );
   });
 
-  it('is the same for the directory, its member and its snap, and as JSON', () => {
+  it('prints the same for the data directory and its subdirectories, and as JSON', () => {
     const { out } = detcdHere('dump-db', dbFile(whole()));
     for (const below of ['', 'member', 'member/snap'])
       expect(detcdHere('dump-db', join(whole(), below)).out).toBe(out);
@@ -202,7 +202,7 @@ describe('detcd dump-db', () => {
     expectTranscript(
       'dump_db_damaged',
       [one, both, pages, short, empty].map((directory) => ['dump-db', dbFile(directory)]),
-      shown,
+      normalize,
     );
   });
 
@@ -220,7 +220,7 @@ describe('detcd dump-db', () => {
 });
 
 describe('detcd import', () => {
-  it('says whether a member can start on a directory', () => {
+  it('reports whether a member can start from a directory', () => {
     const noDatabase = damaged('no-database', (directory) => rmSync(dbFile(directory)));
     const fatal = damaged('fatal', (directory) =>
       edit(walFiles(directory).at(-1) as string, (bytes) => flip(bytes, 30)),
@@ -233,15 +233,15 @@ describe('detcd import', () => {
       'import',
       [
         ...[whole(), noDatabase, fatal, behind].map((directory) => ['import', directory, '--check']),
-        // Its v2 store is a stub: the member itself finds that.
+        // The fixture's v2 store is a stub, which the member detects only when it starts.
         ['import', whole()],
       ],
-      shown,
+      normalize,
     );
   });
 });
 
-it('a directory of a later etcd is refused: what its entries say is not known here', () => {
+it('rejects a data directory of a newer etcd version', () => {
   const newer = join(folder, 'newer');
   writeImage(newer, memberDirectory('baz', '3.6.0'));
   const { err, code } = detcdHere('import', newer);
@@ -253,10 +253,10 @@ it('a directory of a later etcd is refused: what its entries say is not known he
 describe('members of one cluster', () => {
   const member = (path: string, foo: string): ImportedMember => {
     const directory = { ...memberDirectory(foo), node, cluster: 1n };
-    return { path, directory, examined: {} as ImportedMember['examined'] };
+    return { path, directory, inspection: {} as ImportedMember['inspection'] };
   };
 
-  it('hold the same under every key at every revision, or it is said where not', () => {
+  it('are compared key by key, and the first difference is reported', () => {
     expect(firstDifference([member('m1', 'baz'), member('m2', 'baz')])).toBeNull();
     const three = [member('m1', 'baz'), member('m2', 'baz'), member('m3', 'other')];
     expect(firstDifference(three)).toBe('m1 and m3 differ in the key "foo", at revision 3');
@@ -264,7 +264,7 @@ describe('members of one cluster', () => {
 });
 
 describe('an imported directory', () => {
-  it('is whole and durable on a simulated disk', () => {
+  it('is complete and durable on a simulated disk', () => {
     const real = new ReadOnlyDisk(
       damaged('imported', (directory) => {
         const last = walFiles(directory).at(-1) as string;
@@ -298,7 +298,7 @@ describe('an imported directory', () => {
   });
 });
 
-describe('mistakes on the command line', () => {
+describe('usage errors', () => {
   it.each([
     [['dump-logs'], "missing required argument 'DIR'"],
     [['dump-logs', 'missing'], 'missing: no such file or directory'],
@@ -325,9 +325,9 @@ describe('mistakes on the command line', () => {
       "missing: can't read it: no such file or directory",
     ],
     [['export', '--member=n1', '--at=1s', 'package.json', 'b'], 'package.json: not a detcd trace'],
-  ])('%j', (args, sentence) => {
+  ])('%j', (args, message) => {
     const { code, out, err } = detcdHere(...args);
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect(err).not.toMatch(/\n\s+at /);
     expect(out).toBe('');
     expect(code).toBe(2);

@@ -8,8 +8,8 @@ import { detcdHere, expectTranscript } from './run_here.ts';
 let data = '';
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-/** One key of every kind: what a member is asked in its life. Lease ids are chosen, so that the transcript is always the same. */
-async function live(etcd: EtcdProcess): Promise<void> {
+/** Sends one request of every kind. Lease ids are fixed, so that the transcript is stable. */
+async function populate(etcd: EtcdProcess): Promise<void> {
   await etcd.call('kv/put', { key: base64('foo'), value: base64('bar') });
   await etcd.call('lease/grant', { TTL: 3600, ID: '77' });
   await etcd.call('lease/grant', { TTL: 3600, ID: '78' });
@@ -42,23 +42,23 @@ async function live(etcd: EtcdProcess): Promise<void> {
 }
 
 /**
- * How often etcd publishes its name and its version is a matter of timing, and so is the length of its log. Who says the index of the
- * last entry that is listed says LAST.
+ * Replaces the last entry's index with LAST. The length of the log varies with timing, because etcd may
+ * publish its name and version more than once.
  */
 function withLastNamed(text: string): string {
   const last = [...text.matchAll(/^ +(\d+) +\d+ {2}\w/gm)].at(-1)?.[1];
-  const said = new RegExp(`(?<=commit |entries: |index 1 to |consistent_index: )${last}\\b`, 'g');
-  return text.replaceAll(said, 'LAST');
+  const lastIndex = new RegExp(`(?<=commit |entries: |index 1 to |consistent_index: )${last}\\b`, 'g');
+  return text.replaceAll(lastIndex, 'LAST');
 }
 
 describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
   beforeAll(async () => {
     data = mkdtempSync(join(tmpdir(), 'detcd-dump-'));
-    await withEtcd({ directory: data, args: ['--snapshot-count=15'] }, live);
+    await withEtcd({ directory: data, args: ['--snapshot-count=15'] }, populate);
   });
   afterAll(() => rmSync(data, { recursive: true, force: true }));
 
-  it('has a log, a snapshot and a database that are whole, and a member can start on it', () => {
+  it('has an intact WAL, snapshot and database, and a member can start from it', () => {
     const logs = detcdHere('dump-logs', data);
     expect(logs.out).toMatch(/^member [0-9a-f]{13,16} of cluster [0-9a-f]{13,16}\n/);
     expect(logs.out).toMatch(/\.wal {2}64,000,000 bytes, of which [\d,]+ hold \d+ records/);
@@ -69,13 +69,13 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     expect(detcdHere('import', data)).toMatchObject({ code: 0, err: '' });
   });
 
-  it('reads like this', () => {
+  it('matches the stored transcript', () => {
     const ids = new Map<string, string>();
     const idName = (id: string): string => {
       if (!ids.has(id)) ids.set(id, `ID${ids.size + 1}`);
       return ids.get(id) as string;
     };
-    const shown = (text: string): string =>
+    const normalize = (text: string): string =>
       withLastNamed(text)
         .replaceAll(data, 'DIR')
         .replaceAll(/\b(?=\d*[a-f])[0-9a-f]{13,16}\b(?!-|\.)/g, idName)
@@ -84,7 +84,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
         .replaceAll(/^ +\d+ +\d+ {2}(v2 request: .*)$\n/gm, '')
         .replaceAll(/^ +(\d+) +(\d+) {2}(?=\w)/gm, '  ')
         .replaceAll(/, current/g, '')
-        // How requests fell into batches, and how large texts with host names are.
+        // Sizes vary with request batching and with the length of host names.
         .replaceAll(/(?:[\d,]+ \+ )?[\d,]+ (?:bytes?|records|pages|leaf|free)\b/g, (counted) =>
           counted.replaceAll(/[\d,]+/g, 'N'),
         )
@@ -95,7 +95,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     expectTranscript(
       'etcd_directory',
       [['dump-logs', data], ['dump-db', data], ...buckets.map((bucket) => ['dump-db', data, bucket])],
-      shown,
+      normalize,
     );
   });
 });

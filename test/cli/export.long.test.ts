@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { examine } from '../../cli/data_directory/import_directory.ts';
+import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
-import { requestOf } from '../../cli/shared/which_run.ts';
+import { requestOf } from '../../cli/shared/run_selection.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
@@ -50,7 +50,7 @@ const request = () => {
 };
 
 describe('a run that is opened', () => {
-  it('is the run: at any time its events are the first ones of the whole run', () => {
+  it("has a prefix of the complete run's events at any time", () => {
     const whole = runScenario(request());
     const run = openRun(request());
     for (const atNs of [0, 700_000_001, 700_000_001, 2_345_678_901, 4_000_000_000]) {
@@ -65,7 +65,7 @@ describe('a run that is opened', () => {
     expect(scheduler.nowNs).toBe(whole.info.summary.virtualNs);
   });
 
-  it('is not disturbed by looking at a disk', () => {
+  it('is not changed by taking a disk image', () => {
     const [plain, watched] = [openRun(request()), openRun(request())];
     for (let atNs = 0; atNs <= 3_000_000_000; atNs += 150_000_000) {
       plain.runUntil(atNs);
@@ -83,7 +83,7 @@ describe('a run that is opened', () => {
 });
 
 describe('detcd export', () => {
-  it("writes a member's directory that opens, with modes that etcd accepts, the same every time", () => {
+  it('writes a readable data directory with file modes that etcd accepts, deterministically', () => {
     const first = exported('first', '--member', 'n2', '--at', '2.5s');
     expect(first.out).toContain('n2 of rolling-restart seed 3 at 2.500 s');
     expect([...first.files.keys()].some((path) => path.endsWith('.wal'))).toBe(true);
@@ -98,7 +98,7 @@ describe('detcd export', () => {
     expect(second.files).toEqual(first.files);
   });
 
-  it('follows time: a later log goes on from an earlier one, to the end of the run', () => {
+  it('exports a longer WAL at later times, up to the end of the run', () => {
     const entries = (name: string) =>
       (
         JSON.parse(detcdHere('dump-logs', at(name), '--json').out) as {
@@ -114,7 +114,7 @@ describe('detcd export', () => {
     expect(detcdHere('dump-logs', at('end')).out).toContain('put "detcd-final"');
   });
 
-  it('loses what the way of the crash loses', () => {
+  it('loses unsynced data according to --crash', () => {
     const run = openRun(requestOf(readRunFile(trace).info, trace, []));
     const { disk } = clusterOf(run).processes[0] as Cluster['processes'][0];
     let ms = 1000;
@@ -128,11 +128,11 @@ describe('detcd export', () => {
     expect(bytes('tear', '--crash', 'tear')).toBeLessThanOrEqual(kept);
   });
 
-  it('with --clean leaves what etcd leaves after SIGTERM: the database holds all that was applied', () => {
+  it('with --clean, has all applied entries in the database, like etcd after SIGTERM', () => {
     const run = openRun(requestOf(readRunFile(trace).info, trace, []));
     const process = clusterOf(run).processes[0] as Cluster['processes'][0];
-    const savedOf = (name: string) => examine(new ReadOnlyDisk(at(name))).appliedIndex ?? 0;
-    // Soon after it has applied something, which the backend commits some time later.
+    const savedOf = (name: string) => inspectDirectory(new ReadOnlyDisk(at(name))).appliedIndex ?? 0;
+    // Stop just after an apply, before the backend has committed it.
     let ms = 1500;
     run.runUntil(ms * 1_000_000);
     const { appliedIndex } = process.requireMember();
@@ -141,12 +141,12 @@ describe('detcd export', () => {
     const when = ['--member', 'n1', '--at', `${ms}ms`];
     exported('kept', ...when, '--crash', 'keep');
     const { out } = exported('cleaned', ...when, '--clean');
-    expect(out).toContain(', as a clean stop leaves it');
+    expect(out).toContain(', after a clean stop');
     expect(savedOf('kept')).toBeLessThan(applied());
     expect(savedOf('cleaned')).toBe(applied());
   });
 
-  it('refuses to run a trace that this build does not repeat', () => {
+  it('rejects a trace that this build does not reproduce', () => {
     const file = readRunFile(trace);
     const other = { ...file, info: { ...file.info, seed: '4', build: '0.0.1' } };
     writeFileSync(at('other.detcd'), encodeRunFile(other));
@@ -162,12 +162,12 @@ describe('detcd export', () => {
     expect(code).toBe(1);
     expect(out).toBe('');
     expect(err).toMatch(
-      /running it again gives another run from event \d+ on; nothing was written\. It was recorded by build 0\.0\.1/,
+      /the replay diverges from the recorded run at event \d+; nothing was written\. It was recorded by build 0\.0\.1/,
     );
     expect(() => statSync(at('none'))).toThrow('ENOENT');
   });
 
-  it('says in a sentence what is wrong', () => {
+  it('reports usage errors with a message', () => {
     mkdirSync(at('full/inside'), { recursive: true });
     const good = ['--member', 'n1', '--at', '1s'];
     const cases: readonly (readonly [readonly string[], string])[] = [
@@ -177,22 +177,22 @@ describe('detcd export', () => {
       [['--member', 'n1', at('new')], "required option '--at <TIME>'"],
       [['--member', 'n1', '--at', 'noon', at('new')], '--at: expected a virtual time such as 12.5s'],
       [['--member', 'n1', '--at', '1.5', at('new')], '--at: expected a virtual time'],
-      [['--member', 'n1', '--at', '5s', at('new')], "--at: the run's load ended at 4.000 s"],
+      [['--member', 'n1', '--at', '5s', at('new')], "--at: the run's workload ended at 4.000 s"],
       [[...good, '--crash', 'burn', at('new')], "'burn' is invalid. Allowed choices are keep, drop, tear"],
       [[...good, '--crash', 'drop', '--clean', at('new')], "'--clean' cannot be used with option '--crash"],
       [[...good, at('full')], 'full: is not empty'],
       [[...good, trace], 'expected a directory, found a file'],
     ];
-    for (const [options, sentence] of cases) {
+    for (const [options, message] of cases) {
       const { code, out, err } = detcdHere('export', trace, ...options);
-      expect(err).toContain(sentence);
+      expect(err).toContain(message);
       expect(err).not.toMatch(/\n\s+at /);
       expect(out).toBe('');
       expect(code).toBe(2);
     }
   });
 
-  it('says it as JSON', () => {
+  it('prints JSON with --json', () => {
     const { out } = detcdHere('export', trace, '--member', 'n3', '--at', '1.25s', at('json'), '--json');
     expect(JSON.parse(out)).toMatchObject({
       member: 'n3',

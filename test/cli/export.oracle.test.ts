@@ -7,7 +7,7 @@ import { detcdHere } from './run_here.ts';
 
 interface Pair {
   readonly key: string;
-  /** The gateway leaves an empty one out. */
+  /** The gateway omits an empty value. */
   readonly value?: string;
   readonly mod_revision: string;
 }
@@ -21,7 +21,7 @@ describe.skipIf(!hasEtcd)("a simulated member's directory in a real etcd", () =>
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  /** What an etcd serves that goes on alone from an export. */
+  /** Exports a member, starts a single real etcd on the directory, and returns its keys. */
   async function served(member: string, ...how: string[]): Promise<readonly string[]> {
     const directory = join(folder, [member, ...how].join(''));
     const { code, err } = detcdHere(
@@ -42,7 +42,7 @@ describe.skipIf(!hasEtcd)("a simulated member's directory in a real etcd", () =>
     });
   }
 
-  it('is served by it, the same from every member, however the power went', async () => {
+  it('is served with the same keys from every member, and also after a torn write', async () => {
     const [first, third, torn] = await Promise.all([
       served('n1', '--at', 'end'),
       served('n3', '--at', 'end', '--clean'),

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { historyTimeline } from '../../cli/shared/history_timeline.ts';
-import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 
 const log = [
@@ -11,9 +11,9 @@ const log = [
   '{:process 2, :type :invoke, :f :write, :value 2}',
 ];
 
-it('a history has a lane for each client, its own words, and marks what has no place', () => {
+it('gives each client a lane, describes its operations, and marks the one that cannot be linearized', () => {
   const recorded = parseRecorded(log.join('\n'));
-  const judgement = judgeRecorded(recorded, { stepsMax: 1000 });
+  const judgement = checkParsedHistory(recorded, { stepsMax: 1000 });
   const run = historyTimeline('log.edn', recorded, judgement);
   expect(run?.info.lanes.map(({ name }) => name)).toEqual(['world', 'process 0', 'process 1', 'process 2']);
   if (run === null) return;

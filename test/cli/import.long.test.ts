@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readRunFile } from '../../sim/api/run_files.ts';
-import { requestOf } from '../../cli/shared/which_run.ts';
+import { requestOf } from '../../cli/shared/run_selection.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { storeOf, writeImage } from '../storage/directories.ts';
@@ -22,12 +22,12 @@ function ran(...args: string[]): string {
   return out;
 }
 
-/** The hash that a running member has of what it applied, and its revision. */
-interface Held {
+/** A running member's revision and HashKV. */
+interface StoreState {
   readonly revision: number;
   readonly hashKv: number;
 }
-const held: Held[] = [];
+const held: StoreState[] = [];
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-import-'));
@@ -44,7 +44,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 interface ImportedInfo extends RunInfo {
-  readonly opened: readonly (Held & { readonly member: string; readonly name: string })[];
+  readonly opened: readonly (StoreState & { readonly member: string; readonly name: string })[];
 }
 
 function imported(...args: string[]): ImportedInfo {
@@ -52,27 +52,27 @@ function imported(...args: string[]): ImportedInfo {
 }
 
 describe('detcd import', () => {
-  it('opens what an exported member held, alone, runs on it, and a replay on it is the same run', () => {
+  it('runs a single exported member with its data, and the trace replays', () => {
     const out = ran('import', at('n2'), '--seed', '7', ...short, '--out', at('alone'));
-    const { revision, hashKv } = held[1] as Held;
+    const { revision, hashKv } = held[1] as StoreState;
     expect(out).toContain('n1 is member 2 of cluster 1');
     expect(out).toMatch(new RegExp(`opened at .* revision ${revision}\\b`));
     expect(out).toContain(`HashKV ${hashKv}`);
     expect(out).toContain('PASSED');
-    expect(out).toContain('goes on     alone');
+    expect(out).toContain('runs        alone');
     const trace = at('alone/trace.detcd');
-    expect(ran('replay', trace, '--import', at('n2'))).toContain('SAME');
+    expect(ran('replay', trace, '--import', at('n2'))).toContain('identical to');
     const { info } = readRunFile(trace);
     expect(info.options.members).toBe(1);
     expect(info.options.imported).toMatchObject([{ member: '2', cluster: '1' }]);
     expect(JSON.stringify(info)).not.toContain(folder);
     expect(info.summary.revision).toBeGreaterThan(revision);
-    const again = /again\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
-    const repeated = JSON.parse(ran(...again.split(' '), '--no-out', '--json')) as RunInfo;
+    const reproduce = /reproduce\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
+    const repeated = JSON.parse(ran(...reproduce.split(' '), '--no-out', '--json')) as RunInfo;
     expect(repeated.digest).toBe(info.digest);
   });
 
-  it('opens all members of a cluster together, in whatever order they are named, and nothing in them is changed', () => {
+  it('runs all members of a cluster in any argument order, without changing their directories', () => {
     const names = ['n1', 'n2', 'n3'];
     const before = names.map((name) => filesOf(at(name)));
     const run = imported(at('n3'), at('n1'), at('n2'), ...short, '--out', at('together'));
@@ -83,10 +83,10 @@ describe('detcd import', () => {
     expect(imported(...names.map(at), ...short, '--no-out').digest).toBe(run.digest);
     expect(names.map((name) => filesOf(at(name)))).toEqual(before);
     const trace = at('together/trace.detcd');
-    expect(ran('replay', trace, '--import', at('n2'), at('n1'), at('n3'))).toContain('SAME');
+    expect(ran('replay', trace, '--import', at('n2'), at('n1'), at('n3'))).toContain('identical to');
   });
 
-  it('runs what it is told to, and finds on a directory what it finds without', () => {
+  it('runs the given scenario, and finds an injected bug on an imported directory', () => {
     const args = ['--scenario', 'majority-crash', '--no-out', '--json', '--duration', '8s'];
     const found = ['1', '2', '3', '4'].map((seed) => {
       const buggy = ['--bug', 'respond-before-fsync', '--seed', seed];
@@ -99,7 +99,7 @@ describe('detcd import', () => {
     expect(found).toContain(true);
   });
 
-  it('keeps the clients to keys of their own: what a directory holds under theirs is no news to them', () => {
+  it('gives the clients a key prefix, so that imported keys do not affect the history', () => {
     // The source run wrote key0 to key4, which every workload uses.
     expect(ran('dump-db', at('n1'), 'key')).toContain('"key1"');
     const { verdict, linearizations } = imported(at('n1'), ...short, '--no-out');
@@ -109,7 +109,7 @@ describe('detcd import', () => {
     for (const key of keys) expect(key).toMatch(/^detcd\/[0-9a-f]{8}\/key\d$/);
   });
 
-  it('gives directories back: an export of an import can be imported', () => {
+  it('can import an export of an imported run', () => {
     ran('import', at('n3'), ...short, '--out', at('first'));
     const trace = at('first/trace.detcd');
     const { code, err } = detcdHere('export', trace, '--member', 'n1', '--at', '2s', at('second'));
@@ -119,10 +119,10 @@ describe('detcd import', () => {
     ran('export', trace, '--member', 'n1', '--at', '2s', at('second'), '--clean', '--import', at('n3'));
     const run = imported(at('second'), ...short, '--no-out');
     expect(run.verdict.passed).toBe(true);
-    expect(run.opened[0]?.revision).toBeGreaterThan((held[2] as Held).revision);
+    expect(run.opened[0]?.revision).toBeGreaterThan((held[2] as StoreState).revision);
   });
 
-  it('with --check says what is there, and why a member could not start', () => {
+  it('with --check, describes each directory and why a member could not start', () => {
     const out = ran('import', at('n1'), at('n2'), at('n3'), '--check');
     expect(out.match(/^FIT/gm)).toHaveLength(3);
     expect(out).toContain('members    1 2 3');
@@ -131,13 +131,13 @@ describe('detcd import', () => {
     for (const args of [['--check'], []]) {
       const { code, out: found, err } = detcdHere('import', at('broken'), ...args);
       expect(found).toContain('UNFIT');
-      expect(found).toContain('there is no member/snap/db, and the log begins behind a snapshot');
+      expect(found).toContain('member/snap/db is missing, and the log starts after a snapshot');
       expect(err).toBe('');
       expect(code).toBe(1);
     }
   });
 
-  it('says in a sentence what is wrong', () => {
+  it('reports usage errors with a message', () => {
     writeImage(memberDirectory(), at('foreign'));
     cpSync(at('n1'), at('twin'), { recursive: true });
     cpSync(at('n1'), at('changed'), { recursive: true });
@@ -145,17 +145,17 @@ describe('detcd import', () => {
     writeFileSync(at(`changed/member/wal/${log}`), filesOf(at('n1')).get(`member/wal/${log}`) ?? '');
     rmSync(at('changed/member/snap/db'));
     cpSync(at('n2/member/snap/db'), at('changed/member/snap/db'));
-    ran('import', at('n1'), ...short, '--out', at('judged'));
-    const trace = at('judged/trace.detcd');
+    ran('import', at('n1'), ...short, '--out', at('checked'));
+    const trace = at('checked/trace.detcd');
     const cases: readonly (readonly [readonly string[], string])[] = [
       [['import'], "missing required argument 'DIR'"],
       [['import', at('none')], 'no such file or directory'],
       [['import', at('n1/member')], 'expected the data directory itself, the one that holds member/'],
       [['import', at('n1'), '--members', '3'], "unknown option '--members'"],
       [['import', at('n1'), '--scenario', 'calm'], 'there is no scenario "calm". Did you mean calm-days?'],
-      [['import', at('n1'), at('twin')], `${at('n1')} and ${at('twin')} are both of member 1`],
+      [['import', at('n1'), at('twin')], `${at('n1')} and ${at('twin')} both belong to member 1`],
       [['import', at('n1'), at('foreign')], 'expected members of one cluster'],
-      [['import', at('n3'), at('n1')], 'or of one that goes on alone; missing: 2'],
+      [['import', at('n3'), at('n1')], 'or of exactly one; missing: 2'],
       [['replay', trace], 'was recorded on imported directories; name them with --import DIR...: member 1'],
       [['replay', trace, '--import'], "'--import <DIR...>' argument missing"],
       [['replay', trace, '--import', at('n2')], `${at('n2')} is not what ${trace} was recorded on`],
@@ -166,9 +166,9 @@ describe('detcd import', () => {
         'was not recorded on imported directories',
       ],
     ];
-    for (const [args, sentence] of cases) {
+    for (const [args, message] of cases) {
       const { code, out, err } = detcdHere(...args);
-      expect(err).toContain(sentence);
+      expect(err).toContain(message);
       expect(err).not.toMatch(/\n\s+at /);
       expect(out).toBe('');
       expect(code).toBe(2);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
-import { examine } from '../../cli/data_directory/import_directory.ts';
+import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { EtcdProcess, hasEtcd, withEtcd } from '../etcd_process.ts';
 import { contentsOfEtcd } from '../storage/directories.ts';
@@ -27,7 +27,7 @@ function ran(...args: string[]): string {
   return out;
 }
 
-/** Again, if an election came between. */
+/** Puts a key, and retries after a timeout, which an election can cause. */
 async function put(etcd: EtcdProcess, key: string, value: string, tries = 5): Promise<void> {
   try {
     await etcd.call('kv/put', { key: btoa(key), value: btoa(value) });
@@ -45,7 +45,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  it('is opened, run on for 3 s, exported, and served by etcd again with all that was in it', async () => {
+  it('is imported, run for 3 s, exported, and served by etcd again with all its data', async () => {
     const directory = at('one');
     const before = await withEtcd({ directory, args: ['--snapshot-count=40'] }, async (etcd) => {
       for (let i = 0; i < 80; i++) await put(etcd, `key${i % 7}`, `theirs ${i}`);
@@ -53,8 +53,9 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
       for (let i = 80; i < 100; i++) await put(etcd, `key${i % 7}`, `theirs ${i}`);
       return contentsOfEtcd(etcd, 1);
     });
-    // What a clean stop of etcd leaves is what one of ours leaves (clean_stop.test.ts); etcd 3.4, if its last entry was a write.
-    const { appliedIndex, wal } = examine(new ReadOnlyDisk(directory));
+    // After a clean stop, etcd 3.4's backend has every entry if the last one was a write. Ours always does
+    // (clean_stop.long.test.ts).
+    const { appliedIndex, wal } = inspectDirectory(new ReadOnlyDisk(directory));
     expect(appliedIndex).toBe(wal.entries.at(-1)?.entry.index);
     expect(ran('import', directory, '--check')).toContain('FIT');
     const run = JSON.parse(
@@ -64,7 +65,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     expect(run.opened).toMatchObject([{ revision, compactRevision, hashKv, keys: 7 }]);
     expect(run.summary.revision).toBeGreaterThan(revision + 20);
     const trace = at('run/trace.detcd');
-    expect(ran('replay', trace, '--import', directory)).toContain('SAME');
+    expect(ran('replay', trace, '--import', directory)).toContain('identical to');
     ran('export', trace, '--member', 'n1', '--at', 'end', '--clean', at('back'), '--import', directory);
     await withEtcd({ directory: at('back'), args: ['--force-new-cluster'] }, async (etcd) => {
       const after = await contentsOfEtcd(etcd, 1);
@@ -75,7 +76,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     });
   });
 
-  it('of every member of a cluster goes on together, the one that had stayed behind too', async () => {
+  it("of each member of a cluster is imported together, including a lagging member's", async () => {
     const names = ['a', 'b', 'c'];
     const ports = await Promise.all(names.map(freePort));
     const urls = ports.map((port) => `http://127.0.0.1:${port}`);

@@ -8,7 +8,7 @@ import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
 import { bin, detcdIn } from './run_here.ts';
 
-/** What Node loads before a built module runs: all that it imports, and what that imports. Paths below `built`. */
+/** Returns the transitive static imports of a built module, as paths relative to dist/`built`. */
 function loadedBy(built: string, module: string): string[] {
   const folder = join(root, 'dist', built);
   const loaded = new Set<string>();
@@ -24,15 +24,15 @@ function loadedBy(built: string, module: string): string[] {
   return [...loaded].map((file) => relative(folder, file).replaceAll('\\', '/'));
 }
 
-// The simulator takes longer to load than `detcd --help` to answer.
-it('`detcd --help` loads the command line alone', () => {
+// Loading the simulator takes longer than printing the help.
+it('`detcd --help` does not load the simulator', () => {
   const start = loadedBy('program', 'main.js');
   expect(start).toContain('parts/errors.js');
   expect(start).not.toContain('parts/simulator.js');
   expect(loadedBy('program', 'parts/run.js')).toContain('parts/simulator.js');
 });
 
-it('`detcd list` is quick, too: the build has worked out what it shows', () => {
+it('`detcd list` uses data from the build and does not load the simulator', () => {
   expect(loadedBy('program', 'parts/list.js')).not.toContain('parts/simulator.js');
   expect(JSON.parse(detcdIn('.', 'list', '--json').out)).toEqual(listedScenarios);
 });
@@ -42,7 +42,7 @@ it('a swarm does not load what only `detcd check` needs', () => {
   expect(loadedBy('program', 'swarm_thread.js')).not.toContain('parts/history_file.js');
 });
 
-it('starts with a compile cache, and without one where Node has none or it can not be written', () => {
+it('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
   // A file where the folder should be.
   const without = { ...env, NODE_COMPILE_CACHE: bin };
   for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {

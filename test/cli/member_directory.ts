@@ -17,15 +17,17 @@ export const node = 0x8e9e05c52164694dn;
 const other = 0x91bc3c398fb3c146n;
 const cluster = 0xcdf818194e3a8c32n;
 
-const steps = { wal: 1, publisher: 2, backend: 3, nobody: 9 } as const;
-/** Small, so that a few entries fill several. */
+const steps = { wal: 1, publisher: 2, backend: 3, unused: 9 } as const;
+/** Small, so that a few entries fill several segments. */
 const segmentBytes = 1200;
 
 function text(content: string): Uint8Array {
   return new TextEncoder().encode(content);
 }
 
-/** A message of fields in this order: numbers as varints, bytes and texts with their length. */
+/**
+ * Encodes a protobuf message from (field number, value) pairs: numbers as varints, the rest length-delimited.
+ */
 export function message(
   ...fields: readonly (readonly [number, bigint | number | string | Uint8Array])[]
 ): Uint8Array {
@@ -74,10 +76,10 @@ const txn: RequestOp = {
 };
 
 const header = message([1, 7], [2, 'alice'], [3, 2]);
-/** A text that would move a terminal's cursor and turn its direction, and a byte that is no UTF-8. */
+/** A terminal escape sequence, a right-to-left override, and a byte that is not valid UTF-8. */
 const hostile = Uint8Array.of(0x1b, 0x5b, 0x32, 0x4a, 0xe2, 0x80, 0xae, 0xff, 0x22, 0xc3, 0xa9);
 
-/** What stands in the log: the entries' data from index 1 on, each of the kinds that etcd writes. */
+/** The WAL's entries from index 1 on: one of each kind that etcd writes. */
 const conf = { type: EntryType.confChange, data: message([1, 1], [2, 0], [3, node], [4, member]) };
 const confV2 = {
   type: EntryType.confChangeV2,
@@ -106,8 +108,8 @@ const normal: readonly Uint8Array[] = [
 ];
 
 /**
- * A member's directory, written by our own log, snapshots and backend: several log files, one snapshot, every bucket. `foo`: what its database has
- * under that key at last; `version`: of its cluster.
+ * Builds a data directory with our own storage code: several WAL segments, one snapshot and every bucket.
+ * `foo` is the latest value of the key "foo", and `version` is the cluster version.
  */
 export function memberDirectory(foo = 'baz', version = '3.4.0'): DiskImage {
   const bench = new DiskBench('tools');
@@ -141,10 +143,10 @@ export function memberDirectory(foo = 'baz', version = '3.4.0'): DiskImage {
   wal.save({ term: 2, vote, commit: 8 }, entries.slice(8));
   settle();
   const confState = { ...emptyConfState, voters: [vote], learners: [ids.local(other)] };
-  snapshotter.save({ data: text('{"Root":{}}'), metadata: { confState, index: 8, term: 2 } }, steps.nobody);
+  snapshotter.save({ data: text('{"Root":{}}'), metadata: { confState, index: 8, term: 2 } }, steps.unused);
   settle();
   wal.saveSnapshot({ index: 8, term: 2 });
-  // A leader of a later term replaced the end.
+  // A leader of a later term overwrites the last entry.
   const replaced = makeEntry(3, 18, EntryType.normal, put('after', 'the election'));
   wal.save({ term: 3, vote: ids.local(0n), commit: 17 }, [replaced]);
   settle();

@@ -16,27 +16,27 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const short = ['--duration', '1s', '--members', '1', '--clients', '1'];
 
-it('a line that replays a run of a person’s scenario names its file, and works', () => {
+it("the replay command for a user's scenario names its file, and works", () => {
   const { out } = detcdHere('fork', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
   const line = /npx detcd (replay .*)/.exec(out)?.[1] ?? '';
   expect(line).toContain(`--scenario ${file}`);
   expect(detcdHere(...line.split(' '))).toMatchObject({ code: 0, err: '' });
 });
 
-it('what had no effect in a fork is said', () => {
+it('a fork reports the injected faults that had no effect', () => {
   const faults = ['crash', 'crash'].flatMap((kind) => [
-    '--intervene',
+    '--inject',
     JSON.stringify({ mode: 'drop', member: 1, kind, atMs: 600 }),
   ]);
-  const wipe = ['--intervene', JSON.stringify({ kind: 'diskWipe', member: 1 })];
+  const wipe = ['--inject', JSON.stringify({ kind: 'diskWipe', member: 1 })];
   const { out } = detcdHere('fork', 'split-vote', ...short, '--at', '500ms', '--no-out', ...faults, ...wipe);
   expect(out).toContain('no effect   at 0.500 s  wipe the disk of n1\n');
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 
-it('a person’s scenario can be checked for determinism', () => {
+it("a user's scenario can be checked for determinism", () => {
   const { out, err, code } = detcdHere('check', '--determinism', file, ...short);
   expect(err).toBe('');
-  expect(out).toMatch(/^SAME {2}plain seed 1, /);
+  expect(out).toMatch(/^plain {2}seed 1 [^]*\nPASSED /);
   expect(code).toBe(0);
 });

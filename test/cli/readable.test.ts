@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryType, makeEntry } from '../../core/raft/entry.ts';
-import { entryWords } from '../../cli/data_directory/entry_text.ts';
+import { describeEntry } from '../../cli/data_directory/entry_text.ts';
 import { hexId, jsonText, quoted } from '../../cli/data_directory/readable.ts';
 import { message } from './member_directory.ts';
 
@@ -19,14 +19,14 @@ describe('bytes as text', () => {
     expect(quoted(Uint8Array.of(0xed, 0xa0, 0x80, 0xc0, 0xaf))).toBe('"\\xed\\xa0\\x80\\xc0\\xaf"');
   });
 
-  it('cuts long ones between characters and says how much is left out', () => {
+  it('truncates at a character boundary and reports the omitted size', () => {
     expect(quoted(bytes('abcdef'), 3)).toBe('"abc"... (3 more bytes)');
     expect(quoted(bytes('aé漢x'), 2)).toBe('"a"... (6 more bytes)');
     expect(quoted(bytes('aé漢x'), 5)).toBe('"aé"... (4 more bytes)');
     expect(quoted(bytes('abc'), 3)).toBe('"abc"');
   });
 
-  it('never lets anything through that a terminal obeys, and loses nothing', () => {
+  it('escapes all terminal control characters, reversibly', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (data) => {
         const shown = quoted(data);
@@ -59,37 +59,37 @@ describe('bytes as text', () => {
   });
 });
 
-describe('what an entry says', () => {
-  const words = (data: Uint8Array, type: EntryType = EntryType.normal) =>
-    entryWords(makeEntry(1, 1, type, data));
+describe('entry descriptions', () => {
+  const describeData = (data: Uint8Array, type: EntryType = EntryType.normal) =>
+    describeEntry(makeEntry(1, 1, type, data));
 
   it('never throws, whatever the bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.constantFrom(0, 1, 2), (data, type) => {
-        expect(words(data, type as EntryType).text).not.toMatch(/[\p{C}\p{Zl}\p{Zp}]/u);
+        expect(describeData(data, type as EntryType).text).not.toMatch(/[\p{C}\p{Zl}\p{Zp}]/u);
       }),
     );
   });
 
-  it('tells v2 requests from v3 ones by their method', () => {
+  it('distinguishes v2 requests from v3 requests by their method', () => {
     const value = [4, 'v'] as const;
-    expect(words(message([1, 5], [2, 'PUT'], [3, '/1/a'], value, [8, 0]))).toEqual({
+    expect(describeData(message([1, 5], [2, 'PUT'], [3, '/1/a'], value, [8, 0]))).toEqual({
       kind: 'v2 request',
       text: 'PUT /1/a "v" prev_exist=false',
     });
-    expect(words(message([1, 5], [2, 'DELETE'], [3, '/1/a b'], [6, 'old'], [12, 1])).text).toBe(
+    expect(describeData(message([1, 5], [2, 'DELETE'], [3, '/1/a b'], [6, 'old'], [12, 1])).text).toBe(
       'DELETE "/1/a b" prev_value="old" recursive=1',
     );
-    expect(words(message([4, message([1, 'k'], [2, 'v'])])).text).toBe('put "k" = "v"');
-    expect(words(message([1, 5], [2, 'PATCH'])).kind).not.toBe('v2 request');
+    expect(describeData(message([4, message([1, 'k'], [2, 'v'])])).text).toBe('put "k" = "v"');
+    expect(describeData(message([1, 5], [2, 'PATCH'])).kind).not.toBe('v2 request');
   });
 
-  it('names what it does not know by its field', () => {
-    expect(words(message([2000, 'abc'])).text).toBe('unknown request: field 2000 (3 bytes)');
-    expect(words(message([9, message([1, 77], [5, 'new'], [6, 1])])).text).toBe(
+  it('names unknown fields by number', () => {
+    expect(describeData(message([2000, 'abc'])).text).toBe('unknown request: field 2000 (3 bytes)');
+    expect(describeData(message([9, message([1, 77], [5, 'new'], [6, 1])])).text).toBe(
       'lease revoke ID=4d field 5 (3 bytes) field 6',
     );
-    expect(words(message([10, message([1, 9])])).text).toBe('alarm action=9 alarm=NONE');
-    expect(words(message([3, 1], [1, 1], [2, 7]), EntryType.confChange).text).toBe('change of type 7 1');
+    expect(describeData(message([10, message([1, 9])])).text).toBe('alarm action=9 alarm=NONE');
+    expect(describeData(message([3, 1], [1, 1], [2, 7]), EntryType.confChange).text).toBe('change of type 7 1');
   });
 });

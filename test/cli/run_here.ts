@@ -7,22 +7,22 @@ import { expect, vi } from 'vitest';
 import { commands, runLoaded } from '../../cli/command_line.ts';
 import { root } from '../tidy/sources.ts';
 
-export interface Ran {
+export interface CliResult {
   readonly code: number | null;
   readonly out: string;
   readonly err: string;
 }
 
-/** What npm installs as `detcd`; it runs what was built. */
+/** The `detcd` executable. It runs the bundled build. */
 export const bin = join(root, 'bin', 'detcd.mjs');
 
-/** The built command line in a process of its own. */
-export function detcdIn(folder: string, ...args: string[]): Ran {
+/** Runs the bundled CLI in a child process. */
+export function detcdIn(folder: string, ...args: string[]): CliResult {
   const child = spawnSync(process.execPath, [bin, ...args], {
     cwd: folder,
     encoding: 'utf8',
     maxBuffer: 2 ** 28,
-    // Vitest can't end a test that waits here.
+    // Vitest's own timeout cannot interrupt spawnSync.
     timeout: 180_000,
     killSignal: 'SIGKILL',
   });
@@ -33,14 +33,14 @@ const loaded = Object.fromEntries(
   await Promise.all(commands.map(async ({ name, load }) => [name, await load()] as const)),
 );
 
-/** The same without a new process, for the many ways to be wrong. */
-export function detcdHere(...args: string[]): Ran {
-  const { code, written } = caught(() => runLoaded(args, loaded));
-  if (typeof code !== 'number') throw new Error(`detcd ${args[0]} goes on by itself: use detcdIn`);
+/** Runs the CLI in this process, which is much faster. Only for synchronous commands. */
+export function detcdHere(...args: string[]): CliResult {
+  const { code, written } = captureOutput(() => runLoaded(args, loaded));
+  if (typeof code !== 'number') throw new Error(`detcd ${args[0]} is asynchronous: use detcdIn`);
   return { code, ...written };
 }
 
-function caught<Result>(work: () => Result): { code: Result; written: Pick<Ran, 'out' | 'err'> } {
+function captureOutput<Result>(work: () => Result): { code: Result; written: Pick<CliResult, 'out' | 'err'> } {
   const written = { out: '', err: '' };
   const catching = (stream: NodeJS.WriteStream, name: 'out' | 'err') =>
     vi.spyOn(stream, 'write').mockImplementation((text) => {
@@ -58,19 +58,19 @@ function caught<Result>(work: () => Result): { code: Result; written: Pick<Ran, 
 const transcripts = join(dirname(fileURLToPath(import.meta.url)), 'testdata');
 
 /**
- * What a person sees who types these command lines. `shown` makes it the same on every machine. DETCD_UPDATE=1 writes it into the
- * file: read the difference before you keep it.
+ * Runs the command lines and compares their output with a stored transcript. `normalize` removes what varies
+ * between machines. DETCD_UPDATE=1 rewrites the transcript: review the diff before committing it.
  */
 export function expectTranscript(
   name: string,
   lines: readonly (readonly string[])[],
-  shown: (text: string) => string,
+  normalize: (text: string) => string,
 ): void {
   const seen = lines.map((args) => {
     const { code, out, err } = detcdHere(...args);
     return `$ detcd ${args.join(' ')}\n${out}${err}exit code ${code}\n`;
   });
-  const text = shown(seen.join('\n'));
+  const text = normalize(seen.join('\n'));
   const path = join(transcripts, `${name}.txt`);
   if (env['DETCD_UPDATE'] === '1') writeFileSync(path, text);
   expect(text).toBe(existsSync(path) ? readFileSync(path, 'utf8') : '');

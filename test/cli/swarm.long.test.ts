@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readResults } from '../../sim/api/swarm_results.ts';
 import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
-import { detcdHere, detcdIn, type Ran } from './run_here.ts';
+import { detcdHere, detcdIn, type CliResult } from './run_here.ts';
 
 let folder = '';
 beforeAll(() => {
@@ -14,15 +14,15 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const short = ['--members', '3', '--clients', '2', '--duration', '2s'];
-const swarm = (...args: string[]): Ran => detcdIn(folder, 'swarm', ...args);
+const swarm = (...args: string[]): CliResult => detcdIn(folder, 'swarm', ...args);
 const resultsIn = (out: string) => readResults(join(folder, out, 'results.jsonl'));
 
 describe('detcd swarm', () => {
-  it('runs seeds in threads: one after another in one, yet each as in a process of its own', () => {
+  it('runs consecutive seeds in one thread with the same digests as in fresh processes', () => {
     const ran = swarm('crash-storm', 'calm-days', '--seeds', '6', '--from', '7', '--jobs', '1', ...short);
     expect(ran.err).toBe('');
     expect(ran.code).toBe(0);
-    expect(ran.out).toContain('GREEN  every guarantee held in 6 runs');
+    expect(ran.out).toContain('PASSED  no violation in 6 runs');
     const { results } = resultsIn('runs/swarm');
     expect(results.map(({ scenario, seed }) => `${scenario} ${seed}`).slice(0, 3)).toEqual([
       'crash-storm 7',
@@ -35,27 +35,27 @@ describe('detcd swarm', () => {
     }
   });
 
-  it('goes on where it stopped, and mixes nothing', () => {
-    const again = (...more: string[]): Ran =>
+  it('resumes where it stopped, and rejects different settings', () => {
+    const again = (...more: string[]): CliResult =>
       swarm('calm-days', '--jobs', '1', '--out', 'resumed', ...short, ...more);
     expect(again('--seeds', '3').code).toBe(0);
     const file = join(folder, 'resumed', 'results.jsonl');
     appendFileSync(file, '{"kind":"run","scen');
     const refused = again('--seeds', '5');
     expect(refused.code).toBe(2);
-    expect(refused.err).toContain('there are results of 3 runs: go on with --resume');
+    expect(refused.err).toContain('already has the results of 3 runs. Continue with --resume');
     const { out, code } = again('--seeds', '5', '--resume', '--json');
     expect(code).toBe(0);
-    expect(JSON.parse(out)).toMatchObject({ runs: 5, green: true });
+    expect(JSON.parse(out)).toMatchObject({ runs: 5, passed: true });
     const { sessions, results } = resultsIn('resumed');
     expect(sessions).toHaveLength(2);
     expect(results.map(({ seed }) => Number(seed)).toSorted((a, b) => a - b)).toEqual([1, 2, 3, 4, 5]);
     const other = again('--seeds', '5', '--resume', '--bug', 'respond-before-fsync');
     expect(other.code).toBe(2);
-    expect(other.err).toMatch(/--resume: .*results\.jsonl was made with bugs \[\], this is \["respond/);
+    expect(other.err).toMatch(/--resume: .*results\.jsonl was written with bugs \[\], but now it is \["respond/);
   });
 
-  it('groups what fails, each with lines that fail again, and is red', () => {
+  it('fails, groups the failures, and prints commands that reproduce them', () => {
     const args = [
       'power-failure',
       '--seeds',
@@ -69,7 +69,7 @@ describe('detcd swarm', () => {
     ];
     const ran = swarm(...args, '--duration', '8s', '--members', '3');
     expect(ran.code).toBe(1);
-    expect(ran.out).toMatch(/RED\n {2}\d of 2 runs failed/);
+    expect(ran.out).toMatch(/\nFAILED {2}\d of 2 runs failed\n {2}reproduce .*\n {2}results .*\n$/);
     const again = /npx detcd (run power-failure --seed .*)/.exec(ran.out)?.[1] ?? '';
     expect(detcdIn(folder, ...again.split(' '), '--no-out').code).toBe(1);
     const first = swarm(...args, '--stop-on-failure', '--out', 'first', '--duration', '8s');
@@ -77,7 +77,7 @@ describe('detcd swarm', () => {
     expect(resultsIn('first').results.filter(({ passed }) => !passed)).toHaveLength(1);
   });
 
-  it('has a canary that is found, apart from its runs', () => {
+  it('finds the canary, and does not count it as a run', () => {
     const ran = swarm(
       'calm-days',
       '--seeds',
@@ -94,16 +94,16 @@ describe('detcd swarm', () => {
     expect(resultsIn('canary').results).toHaveLength(11);
   });
 
-  it("runs a person's scenarios; one that throws is a failure", () => {
+  it("runs a user's scenarios, and counts a thrown error as a failure", () => {
     writeTypeScript(folder);
-    writeJavaScript(folder, 'throws', "yield* story.sleep(10); throw new Error('oh 12');");
+    writeJavaScript(folder, 'throws', "yield* nemesis.sleep(10); throw new Error('oh 12');");
     const ran = swarm('./my-own.ts', 'throws.mjs', '--seeds', '4', '--jobs', '2', '--out', 'own', '--json');
     expect(ran.err).toBe('');
     expect(ran.code).toBe(1);
     const { failures, scenarios, runs } = JSON.parse(ran.out) as {
       runs: number;
       scenarios: { scenario: string; failedRuns: number }[];
-      failures: { details: { message: string }[]; runs: { again: string }[] }[];
+      failures: { details: { message: string }[]; runs: { reproduce: string }[] }[];
     };
     expect(runs).toBe(4);
     expect(scenarios.map(({ scenario, failedRuns }) => [scenario, failedRuns])).toEqual([
@@ -114,14 +114,14 @@ describe('detcd swarm', () => {
       { location: { file: 'throws.mjs' }, message: expect.stringContaining('Error: oh 12') },
     ]);
     expect(failures[0]?.details[0]?.message).toMatch(/^at .*nemesis.*\(throws\.mjs:\d+:\d+\)$/);
-    expect(failures[0]?.runs[0]?.again).toContain('npx detcd run throws.mjs --seed 1 ');
+    expect(failures[0]?.runs[0]?.reproduce).toContain('npx detcd run throws.mjs --seed 1 ');
   });
 
-  it('is divided into shards, which do not judge goals: `detcd report` does, over all of them', () => {
-    writeJavaScript(folder, 'hopeless', 'yield* story.sleep(1);');
+  it('leaves goals to `detcd report` when it is sharded', () => {
+    writeJavaScript(folder, 'hopeless', 'yield* nemesis.sleep(1);');
     const file = join(folder, 'hopeless.mjs');
     writeFileSync(file, readFileSync(file, 'utf8').replace('facts.leaderTerms > 0', 'false'));
-    const part = (number: number): Ran => {
+    const part = (number: number): CliResult => {
       const shard = ['--shard', `${number}/2`, '--out', 'parts', '--goal-runs', '3', '--jobs', '1'];
       return swarm('./hopeless.mjs', '--seeds', '5', ...shard, '--duration', '1s');
     };
@@ -133,8 +133,8 @@ describe('detcd swarm', () => {
     expect(JSON.parse(out)).toMatchObject({
       runs: 5,
       failedRuns: 0,
-      green: false,
-      red: [{ message: 'hopeless never reached this in 5 runs: somebody led' }],
+      passed: false,
+      reasons: [{ message: 'hopeless never reached this goal in 5 runs: a leader was elected' }],
     });
     expect(readFileSync(page, 'utf8')).toContain('<td>hopeless</td><td>5</td>');
     const one = detcdHere('report', join(folder, 'parts', 'results-2-of-2.jsonl'));
@@ -153,17 +153,17 @@ describe('detcd swarm', () => {
     [['--time', 'soon'], '--time: expected a time from 1s to 24h'],
     [['--canary', '--no-canary'], '--canary and --no-canary contradict each other'],
     [['--collect', '--stop-on-failure'], "'--collect' cannot be used with option '--stop-on-failure'"],
-    [['--bug', 'gremlin'], 'there is no planted bug "gremlin"'],
+    [['--bug', 'gremlin'], 'there is no injectable bug "gremlin"'],
     [['--seed', '3'], "unknown option '--seed'"],
-  ])('answers %j with a sentence and exit code 2', (args, sentence) => {
+  ])('rejects %j with a message and exit code 2', (args, message) => {
     const { code, out, err } = detcdHere('swarm', ...args, '--out', join(folder, 'never'));
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect(err).not.toMatch(/\n\s+at /);
     expect({ code, out }).toEqual({ code: 2, out: '' });
     expect(existsSync(join(folder, 'never'))).toBe(false);
   });
 
-  it('says why it can not write', () => {
+  it('reports why it cannot write its output', () => {
     writeFileSync(join(folder, 'in-the-way'), '');
     const { code, err } = swarm('calm-days', '--seeds', '1', '--out', 'in-the-way');
     expect(err).toMatch(/^(?:--out: can't write|in-the-way)/);
@@ -177,10 +177,10 @@ describe('detcd report', () => {
     [['missing'], "missing: can't read it: no such file or directory"],
     [['node_modules/detcd/bin'], 'expected results of `detcd swarm` (*.jsonl), found none'],
     [['node_modules/detcd/package.json'], 'line 1: expected a line of `detcd swarm`, found no JSON'],
-  ])('answers %j with a sentence and exit code 2', (args, sentence) => {
+  ])('rejects %j with a message and exit code 2', (args, message) => {
     const paths = args.map((path) => join(folder, path));
     const { code, err, out } = detcdHere('report', ...paths);
-    expect(err).toContain(sentence);
+    expect(err).toContain(message);
     expect({ code, out }).toEqual({ code: 2, out: '' });
   });
 });

@@ -5,7 +5,7 @@ import type { ByteString } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import { bytes, prefixEnd, prefixRange, text } from '../../core/client/keys.ts';
-import { done, Scripted } from './scripted.ts';
+import { done, ScriptedCluster } from './scripted.ts';
 
 const [a, b] = [bytes('a'), bytes('b')];
 
@@ -61,14 +61,14 @@ const calls: readonly (readonly [string, Call, ClientRequest])[] = [
   ['call', (etcd) => etcd.call({ kind: 'status', status: {} }), { kind: 'status', status: {} }],
 ];
 
-describe('the api of scripts', () => {
-  it.each(calls)('%s asks for what it says, and is given the answer', (name, call, request) => {
-    const world = new Scripted();
+describe('the script API', () => {
+  it.each(calls)('%s sends the matching request and returns its response', (name, call, request) => {
+    const world = new ScriptedCluster();
     const task = world.run(call(world.etcd));
     expect(world.last.request).toEqual(request);
-    const answer = done(request.kind, { marked: true });
-    world.answer(answer);
-    const whole = name === 'call' ? answer : Object.values(answer).find((part) => typeof part === 'object');
+    const response = done(request.kind, { marked: true });
+    world.respond(response);
+    const whole = name === 'call' ? response : Object.values(response).find((part) => typeof part === 'object');
     expect(task.result).toEqual({ status: 'ok', response: whole });
   });
 });
@@ -78,12 +78,12 @@ const byteStrings = fc
   .map((codes) => String.fromCharCode(...codes) as ByteString);
 
 describe('keys', () => {
-  it('text becomes bytes and text again', () => {
+  it('strings round-trip through bytes', () => {
     expect(text(bytes('grün'))).toBe('grün');
     expect(bytes('ü').length).toBe(2);
   });
 
-  it('a prefix’s range holds the keys that begin with it, and no others', () => {
+  it('a prefix range contains exactly the keys with that prefix', () => {
     fc.assert(
       fc.property(byteStrings, byteStrings, (prefix, key) => {
         fc.pre(key.length > 0);

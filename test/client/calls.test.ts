@@ -5,43 +5,43 @@ import { nodeId } from '../../core/base/ids.ts';
 import { isReadOnly, reactionTo } from '../../core/client/calls.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { clientRetryMs } from '../../core/limits.ts';
-import { done, Scripted } from './scripted.ts';
+import { done, ScriptedCluster } from './scripted.ts';
 
 const key = bytes('x');
 const value = bytes('1');
 
 describe('endpoints', () => {
-  it('stays with the endpoint that it began with while that answers', () => {
-    const world = new Scripted({ start: 1 });
+  it('sticks to the first endpoint while it responds', () => {
+    const world = new ScriptedCluster({ start: 1 });
     for (let i = 0; i < 3; i++) {
       const put = world.run(world.etcd.put(key, value));
-      world.answer(done('put'));
+      world.respond(done('put'));
       expect(put.result?.status).toBe('ok');
     }
     expect(world.route).toEqual([2, 2, 2]);
   });
 
-  it('takes another for each request when it is to go round', () => {
-    const world = new Scripted({ balancing: 'roundRobin' });
+  it('rotates on each request with roundRobin', () => {
+    const world = new ScriptedCluster({ balancing: 'roundRobin' });
     for (let i = 0; i < 4; i++) {
       world.run(world.etcd.get(key));
-      world.answer(done('range', { kvs: [], more: false, count: 0 }));
+      world.respond(done('range', { kvs: [], more: false, count: 0 }));
     }
     expect(world.route).toEqual([1, 2, 3, 1]);
   });
 
-  it('stays with the next one after a failure, and two failures of one endpoint count once', () => {
-    const world = new Scripted();
+  it('fails over once, even if two calls fail on the same endpoint', () => {
+    const world = new ScriptedCluster();
     world.run(world.etcd.put(key, value));
     world.run(world.etcd.put(key, value));
     world.advance(1000);
     expect(world.client.endpoint).toBe(2);
   });
 
-  it('asks the one endpoint that it is told to, and no other', () => {
-    const world = new Scripted();
+  it('uses only the given endpoint if a call specifies one', () => {
+    const world = new ScriptedCluster();
     const call = world.run(world.etcd.get(key, { endpoint: nodeId(3) }));
-    world.answer(errors.noLeader);
+    world.respond(errors.noLeader);
     expect(call.result).toMatchObject({ status: 'fail', error: errors.noLeader });
     const refused = world.run(world.etcd.put(key, value, { endpoint: nodeId(3) }));
     world.refuse();
@@ -51,17 +51,17 @@ describe('endpoints', () => {
   });
 });
 
-describe('what is sent again', () => {
-  it('a read that a member could not answer goes to the next', () => {
-    const world = new Scripted();
+describe('retries', () => {
+  it('a read fails over when a member is unavailable', () => {
+    const world = new ScriptedCluster();
     const read = world.run(world.etcd.get(key));
-    world.answer(errors.leaderChanged);
+    world.respond(errors.leaderChanged);
     expect(world.route).toEqual([1, 2]);
-    world.answer(done('range', { kvs: [], more: false, count: 0 }));
+    world.respond(done('range', { kvs: [], more: false, count: 0 }));
     expect(read.result?.status).toBe('ok');
   });
 
-  it('a txn that only reads is a read, one that may write is not', () => {
+  it('a txn is read-only only if it cannot write', () => {
     const range = { kind: 'range', range: { key } } as const;
     const put = { kind: 'put', put: { key, value } } as const;
     const txn = (success: (typeof range | typeof put)[]): ClientRequest => ({
@@ -72,8 +72,8 @@ describe('what is sent again', () => {
     expect(isReadOnly(txn([range, put]))).toBe(false);
   });
 
-  it('a write that never got to its endpoint goes to the next, with a pause after each quorum', () => {
-    const world = new Scripted();
+  it('a write fails over on a refused connection, with a backoff after each quorum of attempts', () => {
+    const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value));
     world.refuse();
     expect(world.route).toEqual([1, 2]);
@@ -81,46 +81,46 @@ describe('what is sent again', () => {
     expect(world.route).toEqual([1, 2]);
     world.advance(clientRetryMs);
     expect(world.route).toEqual([1, 2, 3]);
-    world.answer(done('put'));
+    world.respond(done('put'));
     expect(put.result?.status).toBe('ok');
   });
 
-  it('a write that certainly did nothing goes to the next, one with an open outcome never', () => {
-    const world = new Scripted();
+  it('a write is retried only if it was definitely not applied', () => {
+    const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value));
-    world.answer(errors.noLeader);
+    world.respond(errors.noLeader);
     expect(world.route).toEqual([1, 2]);
-    world.answer(errors.timeout);
+    world.respond(errors.timeout);
     expect(world.route).toEqual([1, 2]);
     expect(put.result).toMatchObject({ status: 'unknown', message: errors.timeout.message });
   });
 
-  it.each(errorNames)('never a write after "%s" unless that says it did nothing', (name) => {
+  it.each(errorNames)('a write is not retried after "%s" unless that error means not applied', (name) => {
     const put: ClientRequest = { kind: 'put', put: { key, value } };
     const error = errors[name];
     if (outcomeOf(error) === 'unknown') expect(reactionTo(put, error)).toBe('giveUp');
     if (error.code !== grpcCodes.UNAVAILABLE) expect(reactionTo(put, error)).not.toBe('elsewhere');
   });
 
-  it('an error that the request itself brought about is told at once', () => {
-    const world = new Scripted();
+  it('an error caused by the request itself is returned immediately', () => {
+    const world = new ScriptedCluster();
     const read = world.run(world.etcd.get(key, { revision: 99 }));
-    world.answer(errors.futureRevision);
+    world.respond(errors.futureRevision);
     expect(read.result).toMatchObject({ status: 'fail', error: errors.futureRevision });
     expect(world.route).toEqual([1]);
     expect(world.client.endpoint).toBe(1);
   });
 
-  it('what every member would say is not asked of another', () => {
+  it('a cluster-wide error causes no failover', () => {
     const add = { kind: 'member_add', member_add: { peerURLs: [value] } } as const;
     expect(reactionTo(add, errors.unhealthy)).toBe('giveUp');
     expect(reactionTo(add, errors.noLeader)).toBe('elsewhere');
   });
 
-  it('a renewal of a lease is repeated, but stays open if a first attempt may have renewed it', () => {
-    const world = new Scripted();
+  it('a lease renewal is retried, but its outcome stays unknown if an earlier attempt may have succeeded', () => {
+    const world = new ScriptedCluster();
     const renewal = world.run(world.etcd.leaseKeepAlive(5n));
-    world.answer(errors.timeout);
+    world.respond(errors.timeout);
     expect(world.route).toEqual([1, 2]);
     for (let i = 0; i < 100 && !renewal.done; i++) {
       world.refuse();
@@ -130,38 +130,38 @@ describe('what is sent again', () => {
   });
 });
 
-describe('time', () => {
-  it('a write without an answer is open, and a late answer changes nothing', () => {
-    const world = new Scripted();
+describe('timeouts', () => {
+  it('a write that times out has an unknown outcome, and a late response is ignored', () => {
+    const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value));
     world.advance(999);
     expect(put.done).toBe(false);
     world.advance(1);
-    expect(put.result).toEqual({ status: 'unknown', message: 'no answer within 1000 ms', error: null });
+    expect(put.result).toEqual({ status: 'unknown', message: 'no response within 1000 ms', error: null });
     expect(world.client.endpoint).toBe(2);
-    world.answer(done('put'));
-    expect(world.told).toEqual(['invoke 1 put by script', 'return 1 unknown']);
+    world.respond(done('put'));
+    expect(world.observed).toEqual(['invoke 1 put by script', 'return 1 unknown']);
   });
 
-  it('a read without an answer has changed nothing', () => {
-    const world = new Scripted();
+  it('a read that times out fails definitely', () => {
+    const world = new ScriptedCluster();
     const read = world.run(world.etcd.get(key, { timeoutMs: 50 }));
     world.advance(50);
-    expect(read.result).toEqual({ status: 'fail', message: 'no answer within 50 ms', error: null });
+    expect(read.result).toEqual({ status: 'fail', message: 'no response within 50 ms', error: null });
   });
 
-  it('counts from the call, not from the attempt', () => {
-    const world = new Scripted();
+  it('the timeout covers the whole call, not each attempt', () => {
+    const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value));
     world.advance(900);
-    world.answer(errors.noLeader);
+    world.respond(errors.noLeader);
     world.advance(100);
     expect(put.done).toBe(true);
     expect(put.result?.status).toBe('unknown');
   });
 
-  it('a write that is given up while nothing of it is under way has failed', () => {
-    const world = new Scripted();
+  it('a write that times out with no attempt in flight fails definitely', () => {
+    const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value, { timeoutMs: 30 }));
     world.refuse();
     world.refuse();
@@ -177,8 +177,8 @@ describe('time', () => {
     expect(world.sent.length).toBe(sent);
   });
 
-  it('sleeps, and knows the time', () => {
-    const world = new Scripted();
+  it('sleep advances the client’s clock', () => {
+    const world = new ScriptedCluster();
     const { etcd } = world;
     const slept = world.run(
       (function* () {

@@ -9,11 +9,11 @@ import { etcdHistoryOf, type RecordedWatch, registersOf } from '../../sim/servic
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
-import { firstRead, lieAbout } from '../recorded_reads.ts';
+import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import { finish, runMs } from './simulated.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 
-/** A run with every kind of operation; each test lies about another part of what was seen. */
+/** A finished run with every kind of operation. The tests below corrupt parts of its history. */
 function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () => Verdict } {
   const { cluster, run } = openCluster({ seed: `history/${seed}`, clients: 4 });
   const mix = etcdMixes.EtcdPutDeleteLease;
@@ -38,11 +38,11 @@ describe('a run with all of etcd’s API', () => {
     ({ cluster, verdict } = ended('1'));
   });
 
-  it('is judged as a whole, and passes', () => {
-    const judged = verdict();
-    expect(judged.violations).toEqual([]);
-    expect(judged.passed).toBe(true);
-    expect(statuses(judged)).toMatchObject({
+  it('passes all checks', () => {
+    const result = verdict();
+    expect(result.violations).toEqual([]);
+    expect(result.passed).toBe(true);
+    expect(statuses(result)).toMatchObject({
       'history/linearizability': 'passed',
       'store/linearizability': 'passed',
       'watch/reliable': 'passed',
@@ -51,7 +51,7 @@ describe('a run with all of etcd’s API', () => {
     });
   });
 
-  it('has recorded every kind of request, answer and watch answer', () => {
+  it('records every kind of request and watch response', () => {
     const { operations, watches } = etcdHistoryOf(cluster.history);
     const kinds = new Set(operations.map(({ input }) => input.kind));
     expect([...kinds].sort((a, b) => (a < b ? -1 : 1))).toEqual([
@@ -62,10 +62,10 @@ describe('a run with all of etcd’s API', () => {
       'range',
       'txn',
     ]);
-    const heard = new Set(
+    const received = new Set(
       watches.flatMap(({ responses }) => responses.map(({ response }) => watchResponseKind(response))),
     );
-    expect([...heard].sort((a, b) => (a < b ? -1 : 1))).toEqual(['created', 'events', 'progress']);
+    expect([...received].sort((a, b) => (a < b ? -1 : 1))).toEqual(['created', 'events', 'progress']);
     const ids = operations.map(({ id }) => id);
     expect(new Set(ids).size).toBe(ids.length);
     expect(ids).toEqual([...ids].sort((a, b) => a - b));
@@ -79,41 +79,41 @@ describe('a run with all of etcd’s API', () => {
     }
   });
 
-  it('judges single keys only where nobody wrote them in another way', () => {
+  it('checks per-key linearizability only for keys without multi-key writes', () => {
     const keys = new Set(registersOf(cluster.history).map(({ input }) => input.key));
     expect(keys.has('detcd-final')).toBe(true);
-    // Txns of several operations write all keys of the mix.
+    // Multi-operation txns write all keys of this mix.
     expect([...keys].filter((key) => key.startsWith('key'))).toEqual([]);
   });
 
-  it('shows what watchers heard on the timeline', () => {
+  it('records watchers’ events in the trace', () => {
     const { trace } = cluster.world;
     const rows = eventsOfKind(trace, 'watched');
     const counted = rows.reduce((sum, row) => sum + trace.arg(row, 2), 0);
-    const heard = cluster.history.watches.flatMap(({ responses }) => responses);
-    expect(counted).toBe(heard.reduce((sum, { response }) => sum + (response.events?.length ?? 0), 0));
+    const received = cluster.history.watches.flatMap(({ responses }) => responses);
+    expect(counted).toBe(received.reduce((sum, { response }) => sum + (response.events?.length ?? 0), 0));
     expect(counted).toBeGreaterThan(100);
   });
 });
 
-describe('a lie', () => {
-  it('about a read is found by the check of the store', () => {
+describe('a corrupted history', () => {
+  it('with a wrong read fails the store linearizability check', () => {
     const { cluster, verdict } = ended('2');
-    const read = lieAbout(
+    const read = falsifyRead(
       cluster.history.calls.find((call) => !call.isText && (firstRead(call)?.value ?? '') !== ''),
     );
-    const judged = verdict();
-    expect(judged.passed).toBe(false);
-    expect(statuses(judged)['store/linearizability']).toBe('violated');
-    expect(judged.violations[0]?.operations).toContain(read.id);
+    const result = verdict();
+    expect(result.passed).toBe(false);
+    expect(statuses(result)['store/linearizability']).toBe('violated');
+    expect(result.violations[0]?.operations).toContain(read.id);
   });
 
-  it('about an event that was heard is found by the check of watches, as is one that was not', () => {
+  it('with a missing or duplicate event fails the watch checks', () => {
     const { cluster, verdict } = ended('3');
     const eventsOf = (watch: RecordedWatch): number[] =>
       watch.responses.flatMap(({ response }, i) => (watchResponseKind(response) === 'events' ? [i] : []));
     const watch = cluster.history.watches.find((each) => eventsOf(each).length > 3);
-    if (watch === undefined) throw new Error('nobody heard of anything');
+    if (watch === undefined) throw new Error('no watch received enough events');
     const [, second = 0] = eventsOf(watch);
     const [skipped] = watch.responses.splice(second, 1);
     const missed = verdict();
@@ -122,7 +122,7 @@ describe('a lie', () => {
     expect(statuses(verdict())['watch/unique']).toBe('violated');
   });
 
-  it('can’t hide behind a range that sorts, in a txn or not', () => {
+  it('with a wrongly sorted range fails, inside or outside a txn', () => {
     const { cluster, verdict } = ended('4');
     finish(cluster, 1, function* ({ etcd }) {
       const all = { key: bytes('\0'), range_end: bytes('\0') };
@@ -133,17 +133,17 @@ describe('a lie', () => {
     expect(statuses(verdict())['store/linearizability']).toBe('passed');
     for (const request of cluster.history.calls.slice(-2)) {
       const { outcome } = request;
-      if (outcome?.status !== 'ok') throw new Error('expected an answer, found none');
+      if (outcome?.status !== 'ok') throw new Error('expected a successful outcome');
       const { response } = outcome;
-      const turned = <Answer extends SuccessResponse>(answer: Answer): Answer =>
-        answer.kind === 'range'
-          ? { ...answer, range: { ...answer.range, kvs: answer.range.kvs.toReversed() } }
-          : answer;
-      const lied: SuccessResponse =
+      const reversed = <Success extends SuccessResponse>(original: Success): Success =>
+        original.kind === 'range'
+          ? { ...original, range: { ...original.range, kvs: original.range.kvs.toReversed() } }
+          : original;
+      const corrupted: SuccessResponse =
         response.kind === 'txn'
-          ? { kind: 'txn', txn: { ...response.txn, responses: response.txn.responses.map(turned) } }
-          : turned(response);
-      request.outcome = { status: 'ok', response: lied };
+          ? { kind: 'txn', txn: { ...response.txn, responses: response.txn.responses.map(reversed) } }
+          : reversed(response);
+      request.outcome = { status: 'ok', response: corrupted };
       expect(statuses(verdict())['store/linearizability']).toBe('violated');
       request.outcome = outcome;
     }

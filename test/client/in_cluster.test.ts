@@ -11,7 +11,7 @@ import { openCluster } from '../etcd/open_cluster.ts';
 
 const key = bytes('k');
 
-/** A cluster with a leader that has agreed on a version. */
+/** A cluster that has a leader and a cluster version. */
 function ready(seed: string, clients = 2): Cluster {
   const cluster = simulated(seed, clients);
   finish(cluster, 1, function* ({ etcd }) {
@@ -32,8 +32,8 @@ function keyIsThere(cluster: Cluster): boolean {
   return store.pairAt(key, store.currentRevision) !== undefined;
 }
 
-describe('a kept lease', () => {
-  it('outlives crashes of the leader, and many times its time to live', () => {
+describe('a lease that is kept alive', () => {
+  it('survives leader crashes for many times its TTL', () => {
     const cluster = ready('kept');
     let state: KeeperState | null = null;
     const holder = cluster.clients[1];
@@ -62,7 +62,7 @@ describe('a kept lease', () => {
     expect(keyIsThere(cluster)).toBe(false);
   });
 
-  it('is told lost before the members end it, if its client is cut off', () => {
+  it('is reported lost before the cluster revokes it, if the client is partitioned', () => {
     const cluster = ready('lost');
     let lostNs = 0;
     const holder = cluster.clients[1];
@@ -76,14 +76,14 @@ describe('a kept lease', () => {
     );
     runMs(cluster, 6000);
     const client = cluster.endpointOfClient(2);
-    cluster.injector.apply({ kind: 'cut', from: [client], to: [1, 2, 3] });
+    cluster.injector.apply({ kind: 'partition', from: [client], to: [1, 2, 3] });
     while (keyIsThere(cluster)) runMs(cluster, 50);
     expect(lostNs).toBeGreaterThan(0);
     expect(lostNs).toBeLessThanOrEqual(cluster.world.scheduler.nowNs);
   });
 });
 
-/** Requests as root, each of which must succeed. */
+/** Sends each request and throws unless it succeeds. */
 function* mustAll(etcd: EtcdClient, requests: readonly ClientRequest[]): Task {
   for (const request of requests) {
     const outcome: Outcome = yield* etcd.call(request);
@@ -93,10 +93,10 @@ function* mustAll(etcd: EtcdClient, requests: readonly ClientRequest[]): Task {
 
 const [root, secret] = [bytes('root'), bytes('secret')];
 
-describe('a signed-in client', () => {
-  it('goes on when a member forgets its token, and so do its watches', () => {
+describe('an authenticated client', () => {
+  it('keeps working, with its watches, when a member loses its token', () => {
     const cluster = ready('auth');
-    const heard: number[] = [];
+    const received: number[] = [];
     let last: Outcome<unknown> | null = null;
     finish(cluster, 1, ({ etcd }) =>
       mustAll(etcd, [
@@ -117,10 +117,10 @@ describe('a signed-in client', () => {
         const watch = yield* etcd.watch({ key });
         for (;;) {
           last = yield* etcd.put(key, bytes('1'));
-          const answer = yield* watch.next(100);
+          const update = yield* watch.next(100);
           yield* etcd.sleep(20);
-          if (answer?.kind === 'canceled') throw new Error(answer.reason);
-          if (answer?.kind === 'events') heard.push(...answer.events.map(({ kv }) => kv.mod_revision));
+          if (update?.kind === 'canceled') throw new Error(update.reason);
+          if (update?.kind === 'events') received.push(...update.events.map(({ kv }) => kv.mod_revision));
         }
       })(client.workloadClient),
     );
@@ -132,19 +132,19 @@ describe('a signed-in client', () => {
       runMs(cluster, 4000);
       expect(last).toMatchObject({ status: 'ok' });
     }
-    expect(heard.length).toBeGreaterThan(100);
-    heard.forEach((revision, i) => expect(revision).toBe((heard[0] ?? 0) + i));
+    expect(received.length).toBeGreaterThan(100);
+    received.forEach((revision, i) => expect(revision).toBe((received[0] ?? 0) + i));
     const { trace } = cluster.world;
     const signIns = eventsOfKind(trace, 'invoke').filter((row) =>
       trace.text(row, 3).includes('authenticate'),
     );
-    // The script signed in once; the client did the rest.
+    // The script authenticated once. The client made the other calls itself.
     expect(signIns.length).toBeGreaterThan(1);
   });
 });
 
 describe('reads', () => {
-  it('that are linearizable fail at a member alone, serializable ones tell what it knows', () => {
+  it('on a partitioned member fail if linearizable and are stale if serializable', () => {
     const cluster = ready('reads');
     const member = [1, 2, 3].find((each) => each !== cluster.leader()) ?? 0;
     const others = [1, 2, 3].filter((each) => each !== member);
@@ -152,8 +152,8 @@ describe('reads', () => {
       yield* etcd.put(key, bytes('old'));
       yield* etcd.sleep(200);
     });
-    cluster.injector.apply({ kind: 'cut', from: [member], to: others });
-    cluster.injector.apply({ kind: 'cut', from: others, to: [member] });
+    cluster.injector.apply({ kind: 'partition', from: [member], to: others });
+    cluster.injector.apply({ kind: 'partition', from: others, to: [member] });
     finish(cluster, 1, function* ({ etcd }) {
       for (;;) {
         const put = yield* etcd.put(key, bytes('new'));
@@ -170,8 +170,8 @@ describe('reads', () => {
   });
 });
 
-describe('a machine that runs and is no member', () => {
-  it('takes no connections: a client that begins there uses another one', () => {
+describe('a running machine that is not a member', () => {
+  it('refuses connections, so a client that starts there fails over', () => {
     const { cluster } = openCluster({ seed: 'stranger', spares: 1, clients: 4 });
     runMs(cluster, 4000);
     cluster.injector.apply({ kind: 'restart', member: 4 });
@@ -179,8 +179,8 @@ describe('a machine that runs and is no member', () => {
     expect(cluster.isUp(4)).toBe(true);
     finish(cluster, 4, function* ({ etcd }) {
       expect(yield* etcd.put(key, bytes('1'))).toMatchObject({ status: 'ok' });
-      const asked = yield* etcd.get(key, { endpoint: nodeId(4) });
-      expect(asked).toMatchObject({ status: 'fail', message: 'connection refused' });
+      const outcome = yield* etcd.get(key, { endpoint: nodeId(4) });
+      expect(outcome).toMatchObject({ status: 'fail', message: 'connection refused' });
     });
   });
 });

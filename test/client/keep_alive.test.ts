@@ -2,24 +2,24 @@ import { describe, expect, it } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
 import type { KeeperState, LeaseKeeper } from '../../core/client/api.ts';
 import { keepAliveRetryMs } from '../../core/limits.ts';
-import { done, Scripted } from './scripted.ts';
+import { done, ScriptedCluster } from './scripted.ts';
 
 const ttl = 6;
 
 interface Kept {
-  readonly world: Scripted;
+  readonly world: ScriptedCluster;
   readonly keeper: LeaseKeeper;
-  /** The state of the keeper now. */
+  /** The keeper's current state. */
   readonly state: () => KeeperState | undefined;
-  /** How the lease was lost, once it was. */
+  /** The keeper's final state, or undefined while it is running. */
   readonly lost: () => KeeperState | null | undefined;
 }
 
 function keeping(): Kept {
-  const world = new Scripted();
+  const world = new ScriptedCluster();
   const started = world.run(world.etcd.keepAlive(7n, ttl));
   const keeper = started.result;
-  if (keeper === undefined) throw new Error('keeping begins at once');
+  if (keeper === undefined) throw new Error('expected keepAlive to return immediately');
   const waiting = world.run(keeper.lost(100_000));
   return {
     world,
@@ -31,34 +31,34 @@ function keeping(): Kept {
 
 const renewed = done('lease_keep_alive', { ID: 7n, TTL: ttl });
 
-describe('a keeper', () => {
-  it('renews at once, and then every third of the time to live', () => {
+describe('a lease keeper', () => {
+  it('renews immediately, and then every third of the TTL', () => {
     const { world, state } = keeping();
     for (let i = 1; i <= 4; i++) {
       expect(world.sent.length).toBe(i);
-      world.answer(renewed);
+      world.respond(renewed);
       world.advance((ttl * 1000) / 3 - 1);
       expect(world.sent.length).toBe(i);
       world.advance(1);
     }
     expect(state()?.kind).toBe('kept');
     expect(world.last.request).toEqual({ kind: 'lease_keep_alive', lease_keep_alive: { ID: 7n } });
-    expect(world.told[0]).toBe('invoke 1 lease_keep_alive by keeper');
+    expect(world.observed[0]).toBe('invoke 1 lease_keep_alive by keeper');
   });
 
-  it('counts the time from when it asked, not from the answer', () => {
+  it('counts the TTL from the request, not from the response', () => {
     const { world, state } = keeping();
     expect(state()).toEqual({ kind: 'kept', untilNs: 0 });
     world.advance(300);
-    world.answer(renewed);
+    world.respond(renewed);
     expect(state()).toEqual({ kind: 'kept', untilNs: ttl * 1_000_000_000 });
   });
 
-  it('says that the lease is lost as soon as a member says that there is none', () => {
+  it('reports the lease as lost as soon as a member reports that it does not exist', () => {
     const { world, lost, state } = keeping();
-    world.answer(renewed);
+    world.respond(renewed);
     world.advance(2000);
-    world.answer(done('lease_keep_alive', { ID: 7n, TTL: 0 }));
+    world.respond(done('lease_keep_alive', { ID: 7n, TTL: 0 }));
     expect(lost()).toEqual({ kind: 'lost', reason: 'expired' });
     expect(state()).toEqual({ kind: 'lost', reason: 'expired' });
     const sent = world.sent.length;
@@ -66,9 +66,9 @@ describe('a keeper', () => {
     expect(world.sent.length).toBe(sent);
   });
 
-  it('tries again while the lease may be there, and says that it is lost when its time is up', () => {
+  it('retries until the TTL has passed, then reports the lease as lost', () => {
     const { world, lost } = keeping();
-    world.answer(renewed);
+    world.respond(renewed);
     world.advance(2000);
     expect(world.sent.length).toBe(2);
     world.advance(1000 + keepAliveRetryMs);
@@ -79,25 +79,25 @@ describe('a keeper', () => {
     expect(lost()).toEqual({ kind: 'lost', reason: 'silent' });
   });
 
-  it('holds on when a late try succeeds', () => {
+  it('keeps the lease if a retry succeeds', () => {
     const { world, lost, state } = keeping();
-    world.answer(errors.tooManyRequests);
+    world.respond(errors.tooManyRequests);
     world.advance(keepAliveRetryMs);
-    world.answer(renewed);
+    world.respond(renewed);
     expect(lost()).toBeUndefined();
     expect(state()).toEqual({ kind: 'kept', untilNs: keepAliveRetryMs * 1_000_000 + ttl * 1_000_000_000 });
   });
 
-  it('stops when it is told to', () => {
+  it('stops renewing after stop()', () => {
     const { world, keeper, lost } = keeping();
-    world.answer(renewed);
+    world.respond(renewed);
     world.run(keeper.stop());
     expect(lost()).toEqual({ kind: 'stopped' });
     world.advance(100_000);
     expect(world.sent.length).toBe(1);
   });
 
-  it('a script that waits for the loss goes on when it does not come', () => {
+  it('lost() returns null on timeout', () => {
     const { world, keeper } = keeping();
     const other = world.run(world.etcd.keepAlive(8n, ttl));
     const waiting = world.run(other.result?.lost(50) ?? keeper.lost(50));

@@ -13,7 +13,7 @@ function counts(choice: KeyChoice, keys: number): number[] {
   return found;
 }
 
-/** Pearson's: the sum of squared distances from what was expected, each in units of what was expected. */
+/** Pearson's chi-squared statistic. */
 function chiSquared(found: readonly number[], shares: readonly number[]): number {
   const total = shares.reduce((sum, share) => sum + share, 0);
   return found.reduce((sum, count, i) => {
@@ -23,7 +23,7 @@ function chiSquared(found: readonly number[], shares: readonly number[]): number
 }
 
 const keys = 20;
-/** For 19 degrees of freedom 1 of 10,000 samples of the right distribution lies above. */
+/** The critical value for p = 0.0001 with 19 degrees of freedom. */
 const limit = 52.4;
 
 const zipfShares = Array.from({ length: keys }, (_, rank) => 1 / (rank + 1));
@@ -34,15 +34,15 @@ describe.each([
   ['zipfian', { kind: 'zipfian' }, zipfShares],
   ['hotSpot', { kind: 'hotSpot', hotKeys: 2, hotPercent: 90 }, hotShares],
 ] as const)('%s keys', (_name, choice, shares) => {
-  it('are drawn as often as they say, over 100,000 draws', () => {
+  it('follow their distribution over 100,000 draws', () => {
     const found = counts(choice, keys);
     expect(chiSquared(found, shares)).toBeLessThan(limit);
-    // The measure can fail: another distribution is far from it.
+    // The test has power: a different distribution is rejected.
     const other = choice.kind === 'uniform' ? zipfShares : shares.map(() => 1);
     expect(chiSquared(found, other)).toBeGreaterThan(20 * limit);
   });
 
-  it('are integers that depend on nothing but the stream', () => {
+  it('are integers determined only by the random stream', () => {
     const draw = (): number[] => {
       const picker = new KeyPicker(choice);
       const random = new RandomStream('same');
@@ -52,7 +52,7 @@ describe.each([
     expect(draw().every((position, i) => Number.isInteger(position) && position <= i % 50)).toBe(true);
   });
 
-  it('that must differ differ, also when all are wanted', () => {
+  it('are distinct with pickDistinct, even if all keys are requested', () => {
     const picker = new KeyPicker(choice);
     const random = new RandomStream('distinct');
     for (const wanted of [1, 3, 5]) {
@@ -64,14 +64,14 @@ describe.each([
   });
 });
 
-describe('a choice of keys', () => {
-  it('has fewer keys than hot ones: all are hot', () => {
+describe('a key picker', () => {
+  it('treats all keys as hot if there are fewer than hotKeys', () => {
     const picker = new KeyPicker({ kind: 'hotSpot', hotKeys: 10, hotPercent: 0 });
     const random = new RandomStream('few');
     expect(new Set(Array.from({ length: 100 }, () => picker.pick(random, 3))).size).toBe(3);
   });
 
-  it('refuses what it can not draw from', () => {
+  it('rejects invalid options', () => {
     expect(() => new KeyPicker({ kind: 'hotSpot', hotKeys: 0, hotPercent: 50 })).toThrow(
       'hotKeys: expected 1',
     );

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { hotKeys } from '../../scenarios/etcd/hot_keys.ts';
 import { etcdMixes, etcdTraffic } from '../../scenarios/workloads/etcd_traffic.ts';
 import { kubernetesMixes, kubernetesTraffic } from '../../scenarios/workloads/kubernetes_traffic.ts';
-import { judgeMultiKeyTxns, multiKeyTxns } from '../../scenarios/workloads/multi_key_txns.ts';
+import { checkMultiKeyTxns, multiKeyTxns } from '../../scenarios/workloads/multi_key_txns.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { turnedAwayTopic } from '../../scenarios/workloads/traffic.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
@@ -27,20 +27,20 @@ const calm: EtcdScenario = {
 
 const seconds = 1_000_000_000;
 
-/** Rows of a kind from 4 s on. */
+/** The trace rows of one kind after 4 s. */
 function lateRows(trace: Trace, kind: number): number[] {
   const rows = Array.from({ length: trace.length }, (_, row) => row);
   return rows.filter((row) => trace.kinds[row] === kind && (trace.timesNs[row] as number) > 4 * seconds);
 }
 
-/** How many operations began from 4 s on; `slow`: with disks that take 200 ms a write from then on. */
+/** Counts the operations invoked after 4 s. With `slow`, every sync takes 200 ms from then on. */
 function lateCalls(workload: Workload, slow: boolean): number {
   const scenario: EtcdScenario = {
     ...calm,
     workload,
-    *nemesis(story) {
-      yield* story.sleep(4000);
-      if (slow) for (const member of story.members) story.slowDisk(member, { syncMinMs: 200, syncMeanMs: 1 });
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(4000);
+      if (slow) for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 200, syncMeanMs: 1 });
     },
   };
   const run = openRun({ scenario, seed: '1' });
@@ -54,15 +54,15 @@ const mixes = {
   'multi-key': (loop: 'open' | 'closed') => multiKeyTxns({ mix: { write: 1 }, loop, pauseMeanMs: 100 }),
 };
 
-/** One of them in `npm test`, all in the long checks. */
+/** `npm test` runs one mix; the thorough suite runs all. */
 const tried = Object.entries(mixes).slice(0, runs(1, 3));
 
 describe.each(tried)('%s', (_name, mixed) => {
-  it('asks a slow cluster less in a closed loop, and more in an open one', () => {
+  it('sends a slow cluster fewer requests in a closed loop than in an open loop', () => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
     const [openWell, openSlow] = [lateCalls(mixed('open'), false), lateCalls(mixed('open'), true)];
-    // What it can't take for want of time is all that is missing: two clients, one at a time.
+    // The open loop is limited only by concurrency: two clients with one request each at a time.
     expect(openSlow).toBeGreaterThan(closedSlow);
     expect(openWell).toBeGreaterThan(0.8 * 120);
     expect(openWell).toBeLessThan(1.2 * 120);
@@ -75,9 +75,9 @@ describe('an open loop', () => {
     clients: 1,
     durationMs: 8000,
     workload: registers({ ...mixedRegisters, get: 0, loop: 'open', pauseMeanMs: 20, waitingMax }),
-    *nemesis(story) {
-      yield* story.sleep(4000);
-      for (const member of story.members) story.slowDisk(member, { syncMinMs: 150, syncMeanMs: 1 });
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(4000);
+      for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 150, syncMeanMs: 1 });
     },
     sometimes: [
       {
@@ -87,19 +87,19 @@ describe('an open loop', () => {
     ],
   });
 
-  it('turns arrivals away when too many wait, and not before', () => {
+  it('drops arrivals only when too many are waiting', () => {
     const reached = (waitingMax: number): boolean =>
       runScenario({ scenario: arrivals(waitingMax), seed: '1' }).info.sometimes[0]?.reached === true;
     expect(reached(10)).toBe(true);
     expect(reached(100_000)).toBe(false);
   });
 
-  it('has gaps of the mean that it was given: an exponential one, over 100,000 draws', () => {
+  it('has exponential gaps with the configured mean, over 100,000 draws', () => {
     const random = new RandomStream('arrivals');
     const gaps = Array.from({ length: 100_000 }, () => random.exponential(40_000));
     const mean = gaps.reduce((sum, gap) => sum + gap, 0) / gaps.length;
     expect(Math.abs(mean / 40_000 - 1)).toBeLessThan(0.02);
-    // The share of an exponential distribution above its mean, and above twice its mean.
+    // The fraction of an exponential distribution above its mean, and above twice its mean.
     for (const [times, share] of [
       [1, Math.exp(-1)],
       [2, Math.exp(-2)],
@@ -110,8 +110,8 @@ describe('an open loop', () => {
   });
 });
 
-describe('keys of a mix', () => {
-  /** The share of the hottest key among the operations of a run. */
+describe('a workload’s keys', () => {
+  /** The fraction of a run's operations that use the first key. */
   const shareOfFirst = (workload: Workload): number => {
     const run = openRun({ scenario: { ...calm, clients: 3, workload }, seed: '2' });
     run.runUntil(10 * seconds);
@@ -121,7 +121,7 @@ describe('keys of a mix', () => {
     return texts.filter((text) => /\bkey0\b/.test(text)).length / texts.length;
   };
 
-  it('are those that were chosen: a hot spot, and its absence', () => {
+  it('follow the configured distribution, with and without a hot spot', () => {
     const mix = { put: 1 };
     const options = { mix, keys: 10, pauseMeanMs: 20, anyCallsPer100: 0 };
     const hotSpot = { kind: 'hotSpot', hotKeys: 1, hotPercent: 90 } as const;
@@ -129,7 +129,7 @@ describe('keys of a mix', () => {
     expect(shareOfFirst(etcdTraffic(options))).toBeLessThan(0.2);
   });
 
-  it('of Kubernetes too: the first objects are touched more often than the last', () => {
+  it('can be zipfian in the Kubernetes workload', () => {
     const workload = kubernetesTraffic({
       mix: kubernetesMixes.Kubernetes,
       keyChoice: { kind: 'zipfian' },
@@ -144,8 +144,8 @@ describe('keys of a mix', () => {
   });
 });
 
-describe('txns over several keys', () => {
-  it('are judged: a group of which a part was written is told', () => {
+describe('multi-key txns', () => {
+  it('the checker reports a partially written group', () => {
     const observed: Observed = {
       notes: [
         { client: 1, ns: 5, topic: 'groups-read', data: { count: 25 } },
@@ -156,34 +156,34 @@ describe('txns over several keys', () => {
       woundDown: true,
       idle: false,
     };
-    const [check] = judgeMultiKeyTxns(observed);
+    const [check] = checkMultiKeyTxns(observed);
     expect(check?.violations).toEqual([
       {
         messageId: 'workload/torn-group-read',
         fields: { client: 2, group: 3, values: 'c1.1, nothing, c1.1' },
-        message: 'c2 read parts of several writes in group 3: c1.1, nothing, c1.1',
+        message: 'c2 read values from different writes in group 3: c1.1, nothing, c1.1',
         atNs: 7,
       },
     ]);
     expect(check?.detail?.message).toBe('more than 25 reads of whole groups');
   });
 
-  it('are done, nested ones too', () => {
+  it('run successfully, including nested ones', () => {
     const workload = multiKeyTxns({ pauseMeanMs: 10 });
-    const scenario = { ...calm, workload, durationMs: 6000, check: judgeMultiKeyTxns };
+    const scenario = { ...calm, workload, durationMs: 6000, check: checkMultiKeyTxns };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     expect(info.verdict.violations).toEqual([]);
     const status = argument('return', 'status');
     const statuses = lateRows(trace, Kind.return).map((row) => statusNames[trace.arg(row, status)]);
     expect(statuses.length).toBeGreaterThan(100);
-    // A few must fail, and as a whole: they name a lease that nobody granted.
+    // A few must fail atomically, because they use a lease that does not exist.
     const failed = statuses.filter((each) => each !== 'ok').length;
     expect(failed).toBeGreaterThan(0);
     expect(failed).toBeLessThan(statuses.length / 20);
   });
 });
 
-it('whoever leads is hunted: hot keys have many leaders', () => {
+it('the hot keys scenario repeatedly deposes the leader', () => {
   const { summary, verdict } = runScenario({
     scenario: hotKeys,
     seed: '1',

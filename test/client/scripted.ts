@@ -33,14 +33,14 @@ export interface OpenedStream {
   closed: boolean;
 }
 
-/** A task that a test runs. */
-export interface Running<Result> {
+/** The state of a task that a test runs. */
+export interface TaskState<Result> {
   done: boolean;
   result: Result | undefined;
 }
 
-/** A client before members that the test plays: nothing happens but what it says. */
-export class Scripted implements ClientPorts, ClientObserver {
+/** A client whose cluster is scripted by the test: every response and timer is triggered explicitly. */
+export class ScriptedCluster implements ClientPorts, ClientObserver {
   nowNs = 0;
   readonly clock = {
     nowNs: (): number => this.nowNs,
@@ -51,22 +51,22 @@ export class Scripted implements ClientPorts, ClientObserver {
   readonly random = { below: () => 0 };
   readonly sent: Sent[] = [];
   readonly streams: OpenedStream[] = [];
-  readonly told: string[] = [];
+  readonly observed: string[] = [];
   readonly client: Client;
   readonly etcd: EtcdClient = etcdClient({ below: () => 0 });
   private timers: { readonly token: number; readonly atNs: number }[] = [];
-  private readonly waiting = new Map<WaitId, (answer: unknown) => void>();
+  private readonly waiting = new Map<WaitId, (result: unknown) => void>();
 
   constructor(options: Partial<ClientOptions> = {}) {
     const endpoints = [1, 2, 3].map(nodeId);
     this.client = new Client(this, { endpoints, timeoutMs: 1000, ...options }, this);
   }
 
-  /** Runs a task as far as it goes; what it waits for goes on by what the test does. */
-  run<Result>(task: Task<Result>): Running<Result> {
-    const running: Running<Result> = { done: false, result: undefined };
-    const go = (answer: unknown): void => {
-      for (let next = task.next(answer); ;) {
+  /** Runs a task until it blocks. The test's later actions resume it. */
+  run<Result>(task: Task<Result>): TaskState<Result> {
+    const running: TaskState<Result> = { done: false, result: undefined };
+    const go = (result: unknown): void => {
+      for (let next = task.next(result); ;) {
         if (next.done === true) {
           running.done = true;
           running.result = next.value;
@@ -77,20 +77,20 @@ export class Scripted implements ClientPorts, ClientObserver {
           this.waiting.set(begun.wait, go);
           return;
         }
-        next = task.next(begun.answer);
+        next = task.next(begun.result);
       }
     };
     go(undefined);
     return running;
   }
 
-  resume(wait: WaitId, answer: unknown): void {
+  resume(wait: WaitId, result: unknown): void {
     const go = this.waiting.get(wait);
     this.waiting.delete(wait);
-    go?.(answer);
+    go?.(result);
   }
 
-  /** Lets time pass; timers that are due on the way fire in their order. */
+  /** Advances time and fires due timers in order. */
   advance(ms: number): void {
     const untilNs = this.nowNs + Math.round(ms * nsPerMs);
     for (;;) {
@@ -134,7 +134,7 @@ export class Scripted implements ClientPorts, ClientObserver {
     this.stream(stream).closed = true;
   }
 
-  // --- what the members do
+  // --- scripted member behaviour
 
   get last(): Sent {
     const last = this.sent.at(-1);
@@ -142,12 +142,12 @@ export class Scripted implements ClientPorts, ClientObserver {
     return last;
   }
 
-  /** Where everything was sent to, in order. */
+  /** The endpoint of each sent attempt, in order. */
   get route(): readonly number[] {
     return this.sent.map(({ to }) => to);
   }
 
-  answer(response: ClientResponse, to: Sent = this.last): void {
+  respond(response: ClientResponse, to: Sent = this.last): void {
     this.client.onResponse(to.attempt, response);
   }
 
@@ -161,14 +161,14 @@ export class Scripted implements ClientPorts, ClientObserver {
     return stream;
   }
 
-  /** What the newest stream was asked to create, the last first. */
+  /** The most recent create request on a stream, by default the newest stream. */
   created(id?: number): Extract<WatchRequest, { kind: 'create' }>['create'] {
     const create = this.stream(id).requests.findLast((request) => request.kind === 'create');
     if (create?.kind !== 'create') throw new Error('no watch was created');
     return create.create;
   }
 
-  watchAnswer(fields: Partial<WatchResponse> & { readonly revision?: number }, id?: number): void {
+  sendWatchResponse(fields: Partial<WatchResponse> & { readonly revision?: number }, id?: number): void {
     const { revision = 0, ...rest } = fields;
     this.client.onStreamResponse(this.stream(id).id, {
       header: revisionHeader(revision),
@@ -187,35 +187,35 @@ export class Scripted implements ClientPorts, ClientObserver {
     this.client.onStreamClosed(this.stream(id).id);
   }
 
-  // --- what is recorded
+  // --- observer
 
   onInvoke(call: number, request: ClientRequest, by: Caller): void {
-    this.told.push(`invoke ${call} ${request.kind} by ${by.kind}`);
+    this.observed.push(`invoke ${call} ${request.kind} by ${by.kind}`);
   }
 
   onReturn(call: number, outcome: Outcome): void {
-    this.told.push(`return ${call} ${outcome.status}`);
+    this.observed.push(`return ${call} ${outcome.status}`);
   }
 
   onWatch(watch: number): void {
-    this.told.push(`watch ${watch}`);
+    this.observed.push(`watch ${watch}`);
   }
 
   onWatchResumed(watch: number, revision: number): void {
-    this.told.push(`resume ${watch} at ${revision}`);
+    this.observed.push(`resume ${watch} at ${revision}`);
   }
 
   onWatchResponse(watch: number, { created, canceled, events, header }: WatchResponse): void {
     const what = created ? 'created' : canceled ? 'canceled' : `${events.length} events`;
-    this.told.push(`heard ${watch} ${what} @${header.revision}`);
+    this.observed.push(`received ${watch} ${what} @${header.revision}`);
   }
 
   onWatchCanceled(watch: number): void {
-    this.told.push(`cancel ${watch}`);
+    this.observed.push(`cancel ${watch}`);
   }
 }
 
-/** An answer that only a header is needed of. */
+/** A success response with a default header and the given body fields. */
 export function done(kind: RequestKind, body: object = {}): ClientResponse {
   const full = { header: revisionHeader(7), ...body } as unknown as ResponseBodies[RequestKind];
   return { kind, [kind]: full } as unknown as ClientResponse;

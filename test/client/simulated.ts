@@ -26,7 +26,7 @@ export function finish(cluster: Cluster, client: number, script: (client: Worklo
 
 export const watched = prefixRange(bytes('k'));
 
-/** Puts k0, k1, ... one after the other with values that count up, again when nothing came of it. */
+/** Puts increasing values to k0 to k6 in rotation, forever. */
 export function* counting({ etcd }: WorkloadClient, pauseMs: number): Script {
   for (let i = 0; ; i++) {
     yield* etcd.sleep(pauseMs);
@@ -34,43 +34,43 @@ export function* counting({ etcd }: WorkloadClient, pauseMs: number): Script {
   }
 }
 
-/** What a watcher heard: `revision key=value` for each event, and `compacted <revision>` where it had to go on. */
-export interface Heard {
+/** A watcher's log: one line per event, and `compacted <revision>` wherever it had to skip ahead. */
+export interface WatchLog {
   readonly lines: string[];
   readonly revisions: number[];
   compactions: number;
 }
 
-export function newHeard(): Heard {
+export function newWatchLog(): WatchLog {
   return { lines: [], revisions: [], compactions: 0 };
 }
 
-/** Watches from a revision on, without end. A watch that was compacted goes on where it can. */
-export function* hearing({ etcd }: WorkloadClient, start: number, heard: Heard): Script {
+/** Watches from a revision forever. After a compaction, restarts at the compact revision. */
+export function* watchForever({ etcd }: WorkloadClient, start: number, log: WatchLog): Script {
   let watch = yield* etcd.watch({ ...watched, start_revision: start });
   for (;;) {
-    const answer = yield* watch.next(10_000);
-    if (answer?.kind === 'compacted') {
-      heard.compactions++;
-      heard.lines.push(`compacted ${answer.compactRevision}`);
+    const update = yield* watch.next(10_000);
+    if (update?.kind === 'compacted') {
+      log.compactions++;
+      log.lines.push(`compacted ${update.compactRevision}`);
       yield* watch.cancel();
-      watch = yield* etcd.watch({ ...watched, start_revision: answer.compactRevision });
-    } else if (answer?.kind === 'events') {
-      for (const { type, kv } of answer.events) {
-        heard.revisions.push(kv.mod_revision);
-        heard.lines.push(`${kv.mod_revision} ${type} ${text(kv.key)}=${text(kv.value)}`);
+      watch = yield* etcd.watch({ ...watched, start_revision: update.compactRevision });
+    } else if (update?.kind === 'events') {
+      for (const { type, kv } of update.events) {
+        log.revisions.push(kv.mod_revision);
+        log.lines.push(`${kv.mod_revision} ${type} ${text(kv.key)}=${text(kv.value)}`);
       }
     }
   }
 }
 
-/** The newest revision of the cluster, as its members' stores have it. */
+/** The highest revision in any member's store. */
 export function newestRevision(cluster: Cluster): number {
   return Math.max(...cluster.processes.map(({ member }) => member?.store?.currentRevision ?? 0));
 }
 
 export function storeOf(cluster: Cluster): MvccStore {
   const store = cluster.processes.find(({ isUp }) => isUp)?.member?.store;
-  if (store === undefined || store === null) throw new Error('no member runs');
+  if (store === undefined || store === null) throw new Error('no member is running');
   return store;
 }

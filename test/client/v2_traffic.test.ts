@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import { v2Keys } from '../../scenarios/etcd/v2_keys.ts';
-import { judgeV2 } from '../../scenarios/workloads/v2_traffic.ts';
+import { checkV2Traffic } from '../../scenarios/workloads/v2_traffic.ts';
 import type { V2Operation } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 
-/** What the clients of a short run noted. */
+/** The clients' records from a short run. */
 function notesOf(seed: string): readonly ClientNote[] {
   const run = openRun({ scenario: v2Keys, seed, durationMs: 3000 });
   run.finish();
@@ -16,21 +16,21 @@ function notesOf(seed: string): readonly ClientNote[] {
 
 const notes = notesOf('3');
 
-function judged(seen: readonly ClientNote[]) {
-  const [check] = judgeV2({ notes: seen } as Observed);
-  return { sentences: check?.violations.map(({ message }) => message), detail: check?.detail?.message };
+function runCheck(seen: readonly ClientNote[]) {
+  const [check] = checkV2Traffic({ notes: seen } as Observed);
+  return { messages: check?.violations.map(({ message }) => message), detail: check?.detail?.message };
 }
 
-type Told = Pick<V2Operation, 'id' | 'outcome'>;
+type ResponseRecord = Pick<V2Operation, 'id' | 'outcome'>;
 
-function tellsValue({ topic, data }: ClientNote): boolean {
-  const { outcome } = data as Told;
-  if (topic !== 'v2-told' || outcome.status !== 'ok' || outcome.output.error !== null) return false;
+function hasValue({ topic, data }: ClientNote): boolean {
+  const { outcome } = data as ResponseRecord;
+  if (topic !== 'v2-response' || outcome.status !== 'ok' || outcome.output.error !== null) return false;
   return outcome.output.node?.value !== undefined && outcome.output.prevNode === null;
 }
 
 describe('traffic on the v2 API', () => {
-  it('has answers of one order in a run with faults', () => {
+  it('is linearizable in a run with faults', () => {
     const { verdict } = runScenario({ scenario: v2Keys, seed: '2', durationMs: 4000 }).info;
     expect(verdict.violations).toEqual([]);
     const check = verdict.checks.find(({ id }) => id === 'v2/linearizability');
@@ -38,33 +38,33 @@ describe('traffic on the v2 API', () => {
     expect(Number(/^(\d+) of \d+ operations$/.exec(check?.detail?.message ?? '')?.[1])).toBeGreaterThan(30);
   });
 
-  it('is judged: a wrong value, and a change that an unanswered request can explain', () => {
-    expect(judged(notes).sentences).toEqual([]);
-    const at = notes.findIndex(tellsValue);
+  it('the checker rejects a wrong value, and accepts a change that a request without a response explains', () => {
+    expect(runCheck(notes).messages).toEqual([]);
+    const at = notes.findIndex(hasValue);
     const note = notes[at] as ClientNote;
-    const told = note.data as { outcome: { output: { node: object } } };
-    const { output } = told.outcome;
+    const recorded = note.data as { outcome: { output: { node: object } } };
+    const { output } = recorded.outcome;
     const outcome = {
       status: 'ok',
-      output: { ...output, node: { ...output.node, value: 'nobody wrote this' } },
+      output: { ...output, node: { ...output.node, value: 'never written' } },
     };
-    const wrong = notes.with(at, { ...note, data: { ...told, outcome } });
-    expect(judged(wrong).sentences).toHaveLength(1);
-    // Nobody heard: it may have happened or not.
-    expect(judged(notes.toSpliced(at, 1)).sentences).toEqual([]);
+    const wrong = notes.with(at, { ...note, data: { ...recorded, outcome } });
+    expect(runCheck(wrong).messages).toHaveLength(1);
+    // Without a response, the request may or may not have been applied.
+    expect(runCheck(notes.toSpliced(at, 1)).messages).toEqual([]);
   });
 
-  it('goes on where a run has fewer members than programs ask', () => {
+  it('works if the cluster has fewer members than the clients target', () => {
     const run = openRun({ scenario: v2Keys, seed: '1', members: 1, durationMs: 2000 });
     run.runUntil(2000 * nsPerMs);
     const { notes: noted } = run.world;
     expect(new Set(noted.map(({ client }) => client))).toEqual(new Set([1, 2, 3]));
-    expect(judged(noted).sentences).toEqual([]);
+    expect(runCheck(noted).messages).toEqual([]);
   });
 
-  it('says what it could not judge', () => {
-    const asked = notes.filter(({ topic }) => topic === 'v2-asked').length;
-    expect(judged(notes).detail).toBe(`${asked} of ${asked} operations`);
-    expect(judged([]).detail).toBe('0 of 0 operations');
+  it('the checker reports how many operations it checked', () => {
+    const requested = notes.filter(({ topic }) => topic === 'v2-request').length;
+    expect(runCheck(notes).detail).toBe(`${requested} of ${requested} operations`);
+    expect(runCheck([]).detail).toBe('0 of 0 operations');
   });
 });

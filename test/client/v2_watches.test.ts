@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import { EventHistory, V2Watcher } from '../../core/store/v2/watchers.ts';
 import { v2Watches } from '../../scenarios/etcd/v2_watches.ts';
-import { judgeV2Watches, watchesOf } from '../../scenarios/workloads/v2_watches.ts';
+import { checkV2Watchers, watchesOf } from '../../scenarios/workloads/v2_watches.ts';
 import type { V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -11,7 +11,10 @@ import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 
-/** Of the load alone, or with its end, at which watchers listen until they have heard everything. */
+/**
+ * The clients' records from the load phase. With `isWhole`, includes the recovery phase, in which watchers
+ * catch up.
+ */
 function notesOf(
   request: RunRequest & { readonly durationMs: number },
   isWhole = false,
@@ -22,38 +25,38 @@ function notesOf(
   return run.world.notes;
 }
 
-/** Names of the broken promises. Without a search for an order of the operations: `test/client/v2_traffic.test.ts` has that. */
+/** Ids of the violated properties. Skips the linearizability search, which `v2_traffic.test.ts` covers. */
 function broken(notes: readonly ClientNote[]): readonly string[] {
-  const checks = judgeV2Watches({ notes }, 1);
+  const checks = checkV2Watchers({ notes }, 1);
   return checks.filter(({ violations }) => violations.length > 0).map(({ id }) => id);
 }
 
 interface Mutant {
   readonly what: string;
   readonly check: string;
-  /** How long a run must be, and how many at most until one shows it. */
+  /** The run duration, and the maximum number of seeds needed to detect the mutant. */
   readonly durationMs: number;
   readonly seedsMax: number;
   readonly isWhole: boolean;
-  readonly plant: () => void;
+  readonly inject: () => void;
 }
 
 const quick = { durationMs: 3000, seedsMax: 8, isWhole: false } as const;
 const whole = { durationMs: 15_000, seedsMax: 12, isWhole: true } as const;
 
-/** Stores that break a promise of v2 watches, on all members of a cluster. */
+/** Mutants of the v2 store, each violating one watch guarantee on all members. */
 const mutants: readonly Mutant[] = [
   {
     ...quick,
-    what: 'leaves out the first event of the past',
+    what: 'skips the first event in the history',
     check: 'v2-watch/reliable',
-    plant: () => scanning((scan, key, recursive, index) => scan(key, recursive, index + 1)),
+    inject: () => scanning((scan, key, recursive, index) => scan(key, recursive, index + 1)),
   },
   {
     ...quick,
-    what: 'tells what comes before the index that was asked for',
+    what: 'sends events before the requested index',
     check: 'v2-watch/start-index',
-    plant: () => {
+    inject: () => {
       const offered = function (this: V2Watcher, ...[event, ownPath, deleted]: Offer): boolean {
         const wanted = (this.recursive || ownPath || deleted) && !this.isClosed;
         if (wanted) this.push(event);
@@ -64,9 +67,9 @@ const mutants: readonly Mutant[] = [
   },
   {
     ...quick,
-    what: 'tells of refreshes',
+    what: 'sends refresh events',
     check: 'v2-watch/filter',
-    plant: () => {
+    inject: () => {
       const add = methodOf(EventHistory.prototype, 'add');
       vi.spyOn(EventHistory.prototype, 'add').mockImplementation(function (this: EventHistory, event) {
         add.call(this, { ...event, refresh: false });
@@ -76,9 +79,9 @@ const mutants: readonly Mutant[] = [
   {
     ...quick,
     isWhole: true,
-    what: 'tells streams nothing but the past',
+    what: 'sends no live events to streams',
     check: 'v2-watch/reliable',
-    plant: () => {
+    inject: () => {
       const offer = methodOf(V2Watcher.prototype, 'offer');
       vi.spyOn(V2Watcher.prototype, 'offer').mockImplementation(function (this: V2Watcher, ...offered) {
         return !this.stream && offer.call(this, ...offered);
@@ -87,9 +90,9 @@ const mutants: readonly Mutant[] = [
   },
   {
     ...whole,
-    what: 'hides that events are cleared',
+    what: 'hides that the history was cleared',
     check: 'v2-watch/history-window',
-    plant: () => {
+    inject: () => {
       scanning((scan, key, recursive, index) => {
         try {
           return scan(key, recursive, index);
@@ -101,9 +104,9 @@ const mutants: readonly Mutant[] = [
   },
   {
     ...whole,
-    what: 'leaves out of a stream what is too much for it',
+    what: 'drops events when a stream overflows',
     check: 'v2-watch/reliable',
-    plant: () => {
+    inject: () => {
       const offer = methodOf(V2Watcher.prototype, 'offer');
       const waiting = new WeakMap<V2Watcher, number>();
       vi.spyOn(V2Watcher.prototype, 'offer').mockImplementation(function (this: V2Watcher, ...offered) {
@@ -125,15 +128,15 @@ const mutants: readonly Mutant[] = [
 type Offer = Parameters<V2Watcher['offer']>;
 type Scan = EventHistory['scan'];
 
-/** As it is now; to be called with a `this`. */
+/** The current, unmocked method. Call it with an explicit `this`. */
 function methodOf<Of extends object, Name extends keyof Of>(of: Of, name: Name): Of[Name] {
   return of[name];
 }
 
-function scanning(instead: (scan: Scan, ...asked: Parameters<Scan>) => ReturnType<Scan>): void {
+function scanning(instead: (scan: Scan, ...args: Parameters<Scan>) => ReturnType<Scan>): void {
   const scan = methodOf(EventHistory.prototype, 'scan');
-  vi.spyOn(EventHistory.prototype, 'scan').mockImplementation(function (this: EventHistory, ...asked) {
-    return instead((...changed) => scan.call(this, ...changed), ...asked);
+  vi.spyOn(EventHistory.prototype, 'scan').mockImplementation(function (this: EventHistory, ...args) {
+    return instead((...changed) => scan.call(this, ...changed), ...args);
   });
 }
 
@@ -148,8 +151,8 @@ describe('watches of the v2 API in a cluster with faults', () => {
   const { notes } = run.world;
   const faultSchedule = run.faultSchedule;
 
-  it('hear what they were promised', () => {
-    const checks = judgeV2Watches({ notes });
+  it('satisfy all guarantees', () => {
+    const checks = checkV2Watchers({ notes });
     expect(checks.map(({ violations }) => violations)).toEqual(checks.map(() => []));
     const watches = watchesOf(notes);
     expect(watches.filter(({ stream }) => stream).flatMap(({ events }) => events).length).toBeGreaterThan(50);
@@ -163,11 +166,11 @@ describe('watches of the v2 API in a cluster with faults', () => {
     expect(JSON.stringify(notesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(notes));
   });
 
-  it('are judged by what was noted of them', () => {
-    const at = notes.findIndex(({ topic, data }) => topic === 'v2-watch-heard' && isInside(data, notes));
+  it('fail the check if a recorded event is removed', () => {
+    const at = notes.findIndex(({ topic, data }) => topic === 'v2-watch-event' && isInside(data, notes));
     expect(broken(notes.toSpliced(at, 1))).toEqual(['v2-watch/reliable']);
-    // Unless a snapshot has jumped over it.
-    const { id, event } = (notes[at] as ClientNote).data as Heard;
+    // The gap is allowed if a snapshot skipped that event.
+    const { id, event } = (notes[at] as ClientNote).data as WatchEventRecord;
     const skipped = {
       ...(notes[at] as ClientNote),
       topic: 'v2-watch-skipped',
@@ -179,8 +182,8 @@ describe('watches of the v2 API in a cluster with faults', () => {
   });
 
   const tried = isThorough ? mutants : mutants.slice(0, 1);
-  it.each(tried)('convict a store that $what', ({ check, durationMs, seedsMax, isWhole, plant }) => {
-    plant();
+  it.each(tried)('detect a store that $what', ({ check, durationMs, seedsMax, isWhole, inject }) => {
+    inject();
     const found = Array.from({ length: seedsMax }, (_, i) => `${i + 1}`).find((seed) =>
       broken(notesOf({ scenario: v2Watches, seed, durationMs }, isWhole)).includes(check),
     );
@@ -188,29 +191,29 @@ describe('watches of the v2 API in a cluster with faults', () => {
   });
 });
 
-interface Heard {
+interface WatchEventRecord {
   readonly id: number;
   readonly event: V2WatchEvent;
 }
 
-/** An event of a stream between others, that an answer tells of as well. */
+/** Whether the event is in the middle of a stream and also appears in a recorded response. */
 function isInside(data: unknown, notes: readonly ClientNote[]): boolean {
-  const { id, event } = data as Heard;
+  const { id, event } = data as WatchEventRecord;
   const watch = watchesOf(notes).find((each) => each.id === id);
   if (watch?.stream !== true || event === watch.events[0] || event === watch.events.at(-1)) return false;
   return notes.some(
-    ({ topic, data: told }) =>
-      topic === 'v2-told' && JSON.stringify(told).includes(`"modifiedIndex":${event.index}}`),
+    ({ topic, data: recorded }) =>
+      topic === 'v2-response' && JSON.stringify(recorded).includes(`"modifiedIndex":${event.index}}`),
   );
 }
 
-describe('a program that waits at a member by the v2 API', () => {
-  /** What the second client saw, as texts. */
+describe('a client that watches through the v2 API', () => {
+  /** Runs `watcher` as the second client and returns the lines that it recorded. */
   function seenBy(watcher: (client: WorkloadClient, seen: string[]) => Script): readonly string[] {
     const seen: string[] = [];
     const scenario: EtcdScenario = {
       name: 'waiting',
-      description: 'One writes, another one waits.',
+      description: 'One client writes and another watches.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
@@ -224,9 +227,9 @@ describe('a program that waits at a member by the v2 API', () => {
           }
         }
       },
-      *nemesis(story) {
-        yield* story.sleep(2500);
-        yield* story.bounce(1, 200);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(2500);
+        yield* nemesis.bounce(1, 200);
       },
       sometimes: [],
     };
@@ -234,7 +237,7 @@ describe('a program that waits at a member by the v2 API', () => {
     return seen;
   }
 
-  it('hears of one change, or in a stream of all, until the member is gone', () => {
+  it('gets one event, or all events in a stream, until the member crashes', () => {
     const read = (stream: boolean) =>
       function* (client: WorkloadClient, seen: string[]): Script {
         const start = client.v2Watch(1, { key: '/', recursive: true, stream });
@@ -249,7 +252,7 @@ describe('a program that waits at a member by the v2 API', () => {
     expect(seenBy(read(true))).toEqual(['set /a', 'set /b', 'set /a', 'nothing', 'over', 'fail']);
   });
 
-  it('gets one event of the past, and goes on behind it; what it left hears nothing more', () => {
+  it('gets one past event per watch, and nothing after ending the watch', () => {
     function* read(client: WorkloadClient, seen: string[]): Script {
       yield* client.sleep(600);
       for (let waitIndex = 1; waitIndex < 100;) {
@@ -257,7 +260,7 @@ describe('a program that waits at a member by the v2 API', () => {
         if (start.status !== 'ok') return;
         const event = yield* start.watch.next(100);
         start.watch.end();
-        if ((yield* start.watch.next(10)) !== null) seen.push('heard of it after hanging up');
+        if ((yield* start.watch.next(10)) !== null) seen.push('received an event after ending the watch');
         if (event === null) break;
         seen.push(`${event.action} ${event.prevNode === null ? 'new' : 'old'}`);
         waitIndex = event.index + 1;

@@ -1,131 +1,131 @@
 import { describe, expect, it } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
 import { fromText } from '../../core/base/bytes.ts';
-import type { WatchAnswer, WatchOptions } from '../../core/client/api.ts';
+import type { WatchUpdate, WatchOptions } from '../../core/client/api.ts';
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import { watchReopenMinMs, watchWindow } from '../../core/limits.ts';
-import { done, put, Scripted } from './scripted.ts';
+import { done, put, ScriptedCluster } from './scripted.ts';
 
 const range = prefixRange(bytes('k'));
 
-/** A watch that a script reads to its end, and all that it heard. */
+/** Starts a script that reads a watch to its end, and returns the updates that it receives. */
 function reading(
-  world: Scripted,
+  world: ScriptedCluster,
   options: Partial<WatchOptions> = {},
-): { readonly heard: (WatchAnswer | null)[] } {
-  const heard: (WatchAnswer | null)[] = [];
+): { readonly updates: (WatchUpdate | null)[] } {
+  const updates: (WatchUpdate | null)[] = [];
   const { etcd } = world;
   world.run(
     (function* () {
       const watch = yield* etcd.watch({ ...range, ...options });
       for (;;) {
-        const answer = yield* watch.next(1_000_000);
-        heard.push(answer);
-        if (answer === null || answer.kind === 'compacted' || answer.kind === 'canceled') return;
+        const update = yield* watch.next(1_000_000);
+        updates.push(update);
+        if (update === null || update.kind === 'compacted' || update.kind === 'canceled') return;
       }
     })(),
   );
-  return { heard };
+  return { updates };
 }
 
-/** Revisions of all events that were told. */
-function revisions({ heard }: { readonly heard: readonly (WatchAnswer | null)[] }): number[] {
-  return heard.flatMap((answer) =>
-    answer?.kind === 'events' ? answer.events.map(({ kv }) => kv.mod_revision) : [],
+/** The revisions of all received events. */
+function revisions({ updates }: { readonly updates: readonly (WatchUpdate | null)[] }): number[] {
+  return updates.flatMap((update) =>
+    update?.kind === 'events' ? update.events.map(({ kv }) => kv.mod_revision) : [],
   );
 }
 
 describe('a watch', () => {
-  it('is created with what was asked for, under an id of the client’s, and is told as it comes', () => {
-    const world = new Scripted();
+  it('is created with the given options and a client-chosen id, and delivers updates as they arrive', () => {
+    const world = new ScriptedCluster();
     const watch = reading(world, { start_revision: 5, prev_kv: true, created_notify: true });
     expect(world.stream()).toMatchObject({ to: 1, window: watchWindow });
     expect(world.created()).toEqual({ ...range, start_revision: 5, prev_kv: true, watch_id: 1 });
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ events: [put('k1', 5), put('k2', 6)], revision: 9 });
-    expect(watch.heard[0]).toEqual({ kind: 'created', revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k1', 5), put('k2', 6)], revision: 9 });
+    expect(watch.updates[0]).toEqual({ kind: 'created', revision: 9 });
     expect(revisions(watch)).toEqual([5, 6]);
   });
 
-  it('goes on behind its last event on another endpoint', () => {
-    const world = new Scripted();
+  it('resumes after its last event on another endpoint', () => {
+    const world = new ScriptedCluster();
     const watch = reading(world, { start_revision: 5 });
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ events: [put('k1', 5), put('k1', 7), put('k2', 7)], revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k1', 5), put('k1', 7), put('k2', 7)], revision: 9 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.stream().to).toBe(2);
     expect(world.created().start_revision).toBe(8);
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ events: [put('k1', 9)], revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k1', 9)], revision: 9 });
     expect(revisions(watch)).toEqual([5, 7, 7, 9]);
-    expect(world.told).toContain('resume 1 at 8');
-    expect(world.told.filter((line) => line.includes('created'))).toEqual(['heard 1 created @9']);
+    expect(world.observed).toContain('resume 1 at 8');
+    expect(world.observed.filter((line) => line.includes('created'))).toEqual(['received 1 created @9']);
   });
 
-  it('counts bookmarks: it goes on behind the last one, and never behind an older', () => {
-    const world = new Scripted();
+  it('resumes after its last progress notification', () => {
+    const world = new ScriptedCluster();
     const watch = reading(world, { start_revision: 5 });
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ revision: 20 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ revision: 20 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBe(21);
-    expect(watch.heard).toEqual([]);
+    expect(watch.updates).toEqual([]);
   });
 
-  it('from now on means behind the revision that its first creation was answered with', () => {
-    const world = new Scripted();
+  it('without a start revision resumes after the revision of its first Created response', () => {
+    const world = new ScriptedCluster();
     reading(world);
     expect(world.created().start_revision).toBeUndefined();
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBeUndefined();
-    world.watchAnswer({ created: true, revision: 12 });
+    world.sendWatchResponse({ created: true, revision: 12 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBe(13);
-    world.watchAnswer({ created: true, revision: 30 });
+    world.sendWatchResponse({ created: true, revision: 30 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBe(13);
   });
 
-  it('that begins in the future stays there, whatever bookmarks say', () => {
-    const world = new Scripted();
+  it('with a future start revision is not moved back by progress notifications', () => {
+    const world = new ScriptedCluster();
     reading(world, { start_revision: 100, progress_notify: true });
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ revision: 9 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBe(100);
   });
 
-  it('puts fragments together, and begins anew with those that a break cut off', () => {
-    const world = new Scripted();
+  it('reassembles fragments, and discards incomplete ones when the stream breaks', () => {
+    const world = new ScriptedCluster();
     const watch = reading(world, { start_revision: 5, fragment: true });
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ events: [put('k1', 5)], fragment: true, revision: 9 });
-    expect(watch.heard).toEqual([]);
-    world.watchAnswer({ events: [put('k2', 5)], revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k1', 5)], fragment: true, revision: 9 });
+    expect(watch.updates).toEqual([]);
+    world.sendWatchResponse({ events: [put('k2', 5)], revision: 9 });
     expect(revisions(watch)).toEqual([5, 5]);
-    expect(watch.heard.length).toBe(1);
-    world.watchAnswer({ events: [put('k1', 6)], fragment: true, revision: 9 });
+    expect(watch.updates.length).toBe(1);
+    world.sendWatchResponse({ events: [put('k1', 6)], fragment: true, revision: 9 });
     world.break();
     world.advance(watchReopenMinMs);
     expect(world.created().start_revision).toBe(6);
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ events: [put('k1', 6)], fragment: true, revision: 9 });
-    world.watchAnswer({ events: [put('k2', 6)], revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k1', 6)], fragment: true, revision: 9 });
+    world.sendWatchResponse({ events: [put('k2', 6)], revision: 9 });
     expect(revisions(watch)).toEqual([5, 5, 6, 6]);
-    expect(world.told.filter((line) => line.includes('events'))).toEqual([
-      'heard 1 2 events @9',
-      'heard 1 2 events @9',
+    expect(world.observed.filter((line) => line.includes('events'))).toEqual([
+      'received 1 2 events @9',
+      'received 1 2 events @9',
     ]);
   });
 
-  it('tells its script when what it needs was compacted, and then always', () => {
-    const world = new Scripted();
+  it('reports a compaction, and keeps returning it', () => {
+    const world = new ScriptedCluster();
     const { etcd } = world;
     const twice = world.run(
       (function* () {
@@ -133,8 +133,8 @@ describe('a watch', () => {
         return [yield* watch.next(1000), yield* watch.next(1000)];
       })(),
     );
-    world.watchAnswer({ created: true, revision: 30 });
-    world.watchAnswer({ canceled: true, compact_revision: 11 });
+    world.sendWatchResponse({ created: true, revision: 30 });
+    world.sendWatchResponse({ canceled: true, compact_revision: 11 });
     const end = { kind: 'compacted', compactRevision: 11 };
     expect(twice.result).toEqual([end, end]);
     expect(world.stream().closed).toBe(true);
@@ -142,16 +142,16 @@ describe('a watch', () => {
     expect(world.streams.length).toBe(1);
   });
 
-  it('tells its script when it is refused', () => {
-    const world = new Scripted();
+  it('reports a rejection', () => {
+    const world = new ScriptedCluster();
     const watch = reading(world);
     const reason = fromText('mvcc: watcher range is empty');
-    world.watchAnswer({ watch_id: -1, created: true, canceled: true, cancel_reason: reason });
-    expect(watch.heard).toEqual([{ kind: 'canceled', reason: 'mvcc: watcher range is empty' }]);
+    world.sendWatchResponse({ watch_id: -1, created: true, canceled: true, cancel_reason: reason });
+    expect(watch.updates).toEqual([{ kind: 'canceled', reason: 'mvcc: watcher range is empty' }]);
   });
 
-  it('waits longer and longer while no stream works, going round the endpoints', () => {
-    const world = new Scripted();
+  it('reconnects with exponential backoff, rotating through the endpoints', () => {
+    const world = new ScriptedCluster();
     reading(world);
     const at: number[] = [];
     for (let i = 0; i < 10; i++) {
@@ -164,26 +164,26 @@ describe('a watch', () => {
     expect(world.streams.slice(0, 4).map(({ to }) => to)).toEqual([1, 2, 3, 1]);
   });
 
-  it('keeps answers until they are asked for, and says so when none comes in time', () => {
-    const world = new Scripted();
+  it('buffers updates until they are read, and returns null on timeout', () => {
+    const world = new ScriptedCluster();
     const { etcd } = world;
     const script = world.run(
       (function* () {
         const watch = yield* etcd.watch(range);
         const none = yield* watch.next(5);
         yield* etcd.sleep(10);
-        return [none, yield* watch.next(0), yield* watch.next(0)].map((answer) => answer?.kind);
+        return [none, yield* watch.next(0), yield* watch.next(0)].map((update) => update?.kind);
       })(),
     );
-    world.watchAnswer({ created: true, revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
     world.advance(6);
-    world.watchAnswer({ events: [put('k', 10)], revision: 10 });
+    world.sendWatchResponse({ events: [put('k', 10)], revision: 10 });
     world.advance(11);
     expect(script.result).toEqual([undefined, 'events', undefined]);
   });
 
-  it('tells progress that was asked for, once', () => {
-    const world = new Scripted();
+  it('reports requested progress once', () => {
+    const world = new ScriptedCluster();
     const { etcd } = world;
     const script = world.run(
       (function* () {
@@ -193,24 +193,24 @@ describe('a watch', () => {
       })(),
     );
     expect(world.stream().requests.at(-1)?.kind).toBe('progress');
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ watch_id: -1, revision: 15 });
-    world.watchAnswer({ watch_id: -1, revision: 16 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ watch_id: -1, revision: 15 });
+    world.sendWatchResponse({ watch_id: -1, revision: 16 });
     world.advance(100);
     expect(script.result).toEqual([{ kind: 'progress', revision: 15 }, null]);
   });
 });
 
 describe('the watches of a client', () => {
-  it('share one stream, are told apart by their ids, and go on together', () => {
-    const world = new Scripted();
+  it('share one stream, are distinguished by id, and resume together', () => {
+    const world = new ScriptedCluster();
     const one = reading(world, { start_revision: 2 });
     const other = reading(world, { start_revision: 4 });
     expect(world.streams.length).toBe(1);
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ watch_id: 2, created: true, revision: 9 });
-    world.watchAnswer({ watch_id: 2, events: [put('k', 4)], revision: 9 });
-    world.watchAnswer({ watch_id: 1, events: [put('k', 3)], revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ watch_id: 2, created: true, revision: 9 });
+    world.sendWatchResponse({ watch_id: 2, events: [put('k', 4)], revision: 9 });
+    world.sendWatchResponse({ watch_id: 1, events: [put('k', 3)], revision: 9 });
     expect([revisions(one), revisions(other)]).toEqual([[3], [4]]);
     world.break();
     world.advance(watchReopenMinMs);
@@ -220,19 +220,19 @@ describe('the watches of a client', () => {
     expect(starts).toEqual([4, 5]);
   });
 
-  it('say what they took in good time, so that the member never has to stop', () => {
-    const world = new Scripted();
+  it('acknowledge responses before the flow control window is exhausted', () => {
+    const world = new ScriptedCluster();
     reading(world);
-    world.watchAnswer({ created: true, revision: 9 });
+    world.sendWatchResponse({ created: true, revision: 9 });
     for (let i = 1; i < 3 * watchWindow; i++)
-      world.watchAnswer({ events: [put('k', 9 + i)], revision: 9 + i });
+      world.sendWatchResponse({ events: [put('k', 9 + i)], revision: 9 + i });
     const { taken } = world.stream();
     expect(taken.reduce((sum, count) => sum + count, 0)).toBe(3 * watchWindow);
     expect(Math.max(...taken)).toBeLessThan(watchWindow);
   });
 
-  it('end with their scripts: a canceled one is canceled at the member, the last one closes the stream', () => {
-    const world = new Scripted();
+  it('are canceled at the member, and canceling the last one closes the stream', () => {
+    const world = new ScriptedCluster();
     const { etcd } = world;
     world.run(
       (function* () {
@@ -244,27 +244,27 @@ describe('the watches of a client', () => {
       })(),
     );
     expect(world.stream().requests.at(-1)).toEqual({ kind: 'cancel', cancel: { watch_id: 1 } });
-    // The answers to the creations come in their order, the canceled one's included.
-    world.watchAnswer({ created: true, revision: 9 });
-    world.watchAnswer({ watch_id: 2, created: true, revision: 9 });
-    expect(world.told).toContain('heard 2 created @9');
+    // Create responses arrive in request order, including the one for the canceled watch.
+    world.sendWatchResponse({ created: true, revision: 9 });
+    world.sendWatchResponse({ watch_id: 2, created: true, revision: 9 });
+    expect(world.observed).toContain('received 2 created @9');
     world.advance(1);
     expect(world.stream().closed).toBe(true);
   });
 
-  it('that no member knows the token of get a new one, once', () => {
-    const world = new Scripted();
+  it('retry once with a new token if permission is denied', () => {
+    const world = new ScriptedCluster();
     world.run(world.etcd.authenticate(bytes('ann'), bytes('secret')));
-    world.answer(done('authenticate', { token: bytes('t1') }));
+    world.respond(done('authenticate', { token: bytes('t1') }));
     const watch = reading(world);
     expect(world.stream().token).toBe('t1');
     const reason = fromText(`rpc error: code = PermissionDenied desc = ${errors.permissionDenied.message}`);
     const refusal = { watch_id: -1, created: true, canceled: true, cancel_reason: reason } as const;
-    world.watchAnswer(refusal);
-    expect(watch.heard).toEqual([]);
-    world.answer(done('authenticate', { token: bytes('t2') }));
+    world.sendWatchResponse(refusal);
+    expect(watch.updates).toEqual([]);
+    world.respond(done('authenticate', { token: bytes('t2') }));
     expect([world.stream(1).closed, world.stream().token]).toEqual([true, 't2']);
-    world.watchAnswer(refusal);
-    expect(watch.heard[0]?.kind).toBe('canceled');
+    world.sendWatchResponse(refusal);
+    expect(watch.updates[0]?.kind).toBe('canceled');
   });
 });

@@ -8,25 +8,25 @@ import { runs } from '../runs.ts';
 import {
   counting,
   finish,
-  type Heard,
-  hearing,
+  type WatchLog,
+  watchForever,
   newestRevision,
-  newHeard,
+  newWatchLog,
   runMs,
   simulated,
 } from './simulated.ts';
 
-/** Client 1 writes, the others watch from the beginning. Endpoints of clients come after those of the members. */
+/** Client 1 writes, and this many others watch from the first revision. */
 const watchers = 3;
 
-function loaded(seed: string): { readonly cluster: Cluster; readonly heard: readonly Heard[] } {
+function loaded(seed: string): { readonly cluster: Cluster; readonly logs: readonly WatchLog[] } {
   const cluster = simulated(seed, 2 + watchers);
-  const heard = Array.from({ length: watchers }, newHeard);
+  const logs = Array.from({ length: watchers }, newWatchLog);
   start(cluster, 1, (client) => counting(client, 5));
-  heard.forEach((each, i) => start(cluster, 2 + i, (client) => hearing(client, 2, each)));
-  // A leader, and the first events.
+  logs.forEach((each, i) => start(cluster, 2 + i, (client) => watchForever(client, 2, each)));
+  // Wait for a leader and the first events.
   runMs(cluster, 2500);
-  return { cluster, heard };
+  return { cluster, logs };
 }
 
 function start(cluster: Cluster, number: number, script: (client: WorkloadClient) => Script): void {
@@ -34,36 +34,36 @@ function start(cluster: Cluster, number: number, script: (client: WorkloadClient
   actor?.start(script(actor.workloadClient));
 }
 
-/** The writer stops, and everybody gets the time to hear the rest. */
+/** Stops the writer and lets the watchers catch up. Returns the last revision. */
 function settle(cluster: Cluster): number {
   cluster.clients[0]?.stop();
   runMs(cluster, 8000);
   return newestRevision(cluster);
 }
 
-/** Every change is a put to a watched key, so the revisions from the second to the last are what there is to hear. */
-function expectEverything(heard: Heard, last: number): void {
-  expect(heard.revisions).toEqual(Array.from({ length: last - 1 }, (_, i) => i + 2));
+/** Every change is a put to a watched key, so the watcher must see every revision from 2 to `last`. */
+function expectEverything(logs: WatchLog, last: number): void {
+  expect(logs.revisions).toEqual(Array.from({ length: last - 1 }, (_, i) => i + 2));
 }
 
-/** What was written and acknowledged was heard with its value. */
-function expectAcknowledged(cluster: Cluster, { lines }: Heard): void {
-  const told = new Set(lines);
-  let looked = 0;
+/** Checks that the watcher received every acknowledged write, with its value. */
+function expectAcknowledged(cluster: Cluster, { lines }: WatchLog): void {
+  const received = new Set(lines);
+  let checked = 0;
   for (const { request, outcome } of cluster.history.calls) {
     if (request.kind !== 'put' || outcome?.status !== 'ok') continue;
     const { key, value } = request.put;
-    expect(told).toContain(`${revisionOf(outcome.response)} PUT ${key}=${value}`);
-    looked++;
+    expect(received).toContain(`${revisionOf(outcome.response)} PUT ${key}=${value}`);
+    checked++;
   }
-  expect(looked).toBeGreaterThan(50);
+  expect(checked).toBeGreaterThan(50);
 }
 
 const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 1));
 
 describe.each(seeds)('watches, seed %s', (seed) => {
-  it('go on across crashes of the members that serve them, with nothing twice and nothing missed', () => {
-    const { cluster, heard } = loaded(`crash/${seed}`);
+  it('resume across member crashes without missing or duplicate events', () => {
+    const { cluster, logs } = loaded(`crash/${seed}`);
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 700);
       const member = (round % 3) + 1;
@@ -72,21 +72,21 @@ describe.each(seeds)('watches, seed %s', (seed) => {
       cluster.injector.apply({ kind: 'restart', member });
     }
     const last = settle(cluster);
-    for (const each of heard) expectEverything(each, last);
-    for (const each of heard) expectAcknowledged(cluster, each);
+    for (const each of logs) expectEverything(each, last);
+    for (const each of logs) expectAcknowledged(cluster, each);
     expect(cluster.world.facts.watchesResumed).toBeGreaterThan(watchers);
   });
 
-  it('go on across partitions of clients and of members', () => {
-    const { cluster, heard } = loaded(`partition/${seed}`);
+  it('resume across partitions of clients and of members', () => {
+    const { cluster, logs } = loaded(`partition/${seed}`);
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);
       const member = (round % 3) + 1;
-      const clients = heard.map((_, i) => cluster.endpointOfClient(2 + i));
-      if (round % 2 === 0) cluster.injector.apply({ kind: 'cut', from: [member], to: clients });
+      const clients = logs.map((_, i) => cluster.endpointOfClient(2 + i));
+      if (round % 2 === 0) cluster.injector.apply({ kind: 'partition', from: [member], to: clients });
       else
         cluster.injector.apply({
-          kind: 'cut',
+          kind: 'partition',
           from: [member],
           to: [1, 2, 3].filter((each) => each !== member),
         });
@@ -94,14 +94,14 @@ describe.each(seeds)('watches, seed %s', (seed) => {
       cluster.injector.apply({ kind: 'heal' });
     }
     const last = settle(cluster);
-    for (const each of heard) expectEverything(each, last);
-    for (const each of heard) expectAcknowledged(cluster, each);
+    for (const each of logs) expectEverything(each, last);
+    for (const each of logs) expectAcknowledged(cluster, each);
     expect(cluster.world.facts.watchesResumed).toBeGreaterThan(0);
   });
 
-  it('that lag behind a compaction are told so, and miss nothing but what was compacted', () => {
-    const { cluster, heard } = loaded(`compact/${seed}`);
-    const late = newHeard();
+  it('that fall behind a compaction are notified, and miss only compacted events', () => {
+    const { cluster, logs } = loaded(`compact/${seed}`);
+    const late = newWatchLog();
     for (let round = 0; round < 3; round++) {
       runMs(cluster, 600);
       finish(cluster, 5, function* ({ etcd }) {
@@ -112,12 +112,12 @@ describe.each(seeds)('watches, seed %s', (seed) => {
       runMs(cluster, 200);
       cluster.injector.apply({ kind: 'restart', member: round + 1 });
     }
-    start(cluster, 5, (client) => hearing(client, 2, late));
+    start(cluster, 5, (client) => watchForever(client, 2, late));
     const last = settle(cluster);
-    for (const each of [...heard, late]) {
+    for (const each of [...logs, late]) {
       const { revisions, lines } = each;
       expect(revisions.at(-1)).toBe(last);
-      // A hole is only where the watch was told of it, and ends at the revision that it was told.
+      // A gap may follow only a `compacted` update, and must end at the reported revision.
       lines.forEach((line, i) => {
         const [before, after] = [Number.parseInt(lines[i - 1] ?? '1', 10), Number.parseInt(line, 10)];
         if (line.startsWith('compacted')) {

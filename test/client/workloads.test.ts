@@ -35,10 +35,10 @@ function stormy(range: Range, traffic: Workload): EtcdScenario {
   return { ...crashStorm, name: 'stormy', clients: 6, durationMs: 4000, workload };
 }
 
-/** A few of them in `npm test`, all in the long checks. */
+/** `npm test` runs a few of them; the thorough suite runs all. */
 const tried = traffics.filter((_, position) => isThorough || position % 3 === 0);
 
-describe.each(tried)('%s in a storm of crashes', (_name, range, traffic) => {
+describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
   const scenario = stormy(range, traffic);
 
   it('passes, and gives the same run for the same seed', () => {
@@ -50,8 +50,8 @@ describe.each(tried)('%s in a storm of crashes', (_name, range, traffic) => {
   });
 });
 
-describe('the readers of watches', () => {
-  it('begin before, at and behind the present revision, and meet compactions and breaks', () => {
+describe('watch readers', () => {
+  it('start before, at and after the current revision, and encounter compactions and broken streams', () => {
     const run = openRun({
       scenario: stormy(etcdTrafficRange, etcdTraffic({ mix: etcdMixes.EtcdPut })),
       seed: '3',
@@ -70,7 +70,7 @@ describe('the readers of watches', () => {
   });
 });
 
-it('weights say how often something is chosen', () => {
+it('pickWeighted chooses in proportion to the weights', () => {
   const random = new RandomStream('weights');
   const counts = { often: 0, seldom: 0, never: 0 };
   for (let i = 0; i < 1000; i++) counts[pickWeighted(random, { often: 9, seldom: 1, never: 0 })]++;

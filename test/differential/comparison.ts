@@ -12,11 +12,11 @@ import {
 import { Names, noSuchId } from './names.ts';
 import { normalised } from './normalise.ts';
 import type { Side } from './side.ts';
-import { describeStep, type Identity, nobody, type Step } from './steps.ts';
+import { describeStep, type Identity, anonymous, type Step } from './steps.ts';
 import { resolve, type Symbolic } from './symbolic.ts';
 import { type WatchMismatch, WatchPairs } from './watch_pairs.ts';
 
-/** Two answers that should have been equal. */
+/** Two responses that should have been equal. */
 export interface Mismatch {
   /** Position of the step in its sequence. */
   readonly step: number;
@@ -25,7 +25,7 @@ export interface Mismatch {
   readonly theirs: string;
 }
 
-/** A lease shorter than this could end while a sequence runs, here or there. */
+/** A lease with a shorter TTL could expire while a sequence runs. */
 const lastingSeconds = 30;
 
 export interface Tally {
@@ -34,7 +34,7 @@ export interface Tally {
   readonly differences: DifferenceCounts;
 }
 
-/** Does one sequence of steps on both sides, and compares every answer. */
+/** Runs one sequence of steps on both sides and compares every response. */
 export class Comparison {
   private readonly ours: Side;
   private readonly theirs: Side;
@@ -50,9 +50,9 @@ export class Comparison {
     this.watches = new WatchPairs(ours, theirs, this.ourNames, this.theirNames);
   }
 
-  /** The first difference, or null. */
+  /** Returns the first mismatch, or null. */
   async run(steps: readonly Step[]): Promise<Mismatch | null> {
-    const members = await this.call(nobody, { kind: 'member_list', member_list: {} });
+    const members = await this.call(anonymous, { kind: 'member_list', member_list: {} });
     if (members !== null) return { step: 0, what: 'the list of members before the first step', ...members };
     for (const [position, step] of steps.entries()) {
       const mismatch = await this.step(step);
@@ -68,18 +68,18 @@ export class Comparison {
       return mismatch ?? (await this.watches.compare());
     }
     const ourRequest = resolve<WatchRequest>(step.request, this.ourNames);
-    const spared = differences.find(
-      (difference) => difference.sparesWatch?.(ourRequest, this.ourNames) === true,
+    const skipped = differences.find(
+      (difference) => difference.skipsWatch?.(ourRequest, this.ourNames) === true,
     );
-    if (spared !== undefined) {
-      this.tally.differences.count(spared);
+    if (skipped !== undefined) {
+      this.tally.differences.count(skipped);
       return null;
     }
     this.ourNames.learnWatch(ourRequest);
     this.count(`watch_${step.request.kind}`);
     const theirRequest = resolve<WatchRequest>(step.request, this.theirNames);
-    // A stream keeps its token; one that means nothing yet would be refused by etcd, see `tokensWhileAuthIsOff`.
-    const as = this.ourNames.authIsOn ? step.as : nobody;
+    // A stream keeps its token, and etcd would reject one while auth is off. See `tokensWhileAuthIsOff`.
+    const as = this.ourNames.authIsOn ? step.as : anonymous;
     return this.watches.request(as, ourRequest, theirRequest);
   }
 
@@ -90,20 +90,20 @@ export class Comparison {
 
   private async call(as: Identity, symbolic: Symbolic<ClientRequest>): Promise<WatchMismatch | null> {
     const request = resolve<ClientRequest>(symbolic, this.ourNames);
-    const kept = differences.find((difference) => difference.sparesBoth?.(request, this.ourNames) === true);
+    const kept = differences.find((difference) => difference.skipsBoth?.(request, this.ourNames) === true);
     if (kept !== undefined) {
       this.tally.differences.count(kept);
       return null;
     }
-    const ours = await answerOf(this.ours, request, this.ourNames.tokenOf(as));
-    const spared = differences.find((difference) => difference.sparesEtcd?.({ request, ours }) === true);
-    if (spared !== undefined) {
-      this.tally.differences.count(spared);
+    const ours = await callSide(this.ours, request, this.ourNames.tokenOf(as));
+    const skipped = differences.find((difference) => difference.skipsEtcd?.({ request, ours }) === true);
+    if (skipped !== undefined) {
+      this.tally.differences.count(skipped);
       return null;
     }
     this.count(request.kind);
     const theirRequest = resolve<ClientRequest>(symbolic, this.theirNames);
-    const theirs = await answerOf(this.theirs, theirRequest, this.theirToken(as, request));
+    const theirs = await callSide(this.theirs, theirRequest, this.theirToken(as, request));
     this.ourNames.learn(request, ours);
     this.theirNames.learn(theirRequest, theirs);
     const mismatch = this.differ(request, ours, theirs);
@@ -132,7 +132,7 @@ export class Comparison {
     return null;
   }
 
-  /** What time would change must not be left standing. */
+  /** Removes timing-dependent state after a request. */
   private async settle(
     as: Identity,
     request: ClientRequest,
@@ -142,8 +142,8 @@ export class Comparison {
       const ID = this.ourNames.lastLease;
       return this.call(as, { kind: 'lease_revoke', lease_revoke: { ID } });
     }
-    // etcd answers a change of members before its raft knows that the entry is applied, and raft drops without a word a change
-    // that is proposed before that. An entry that commits comes after it; this one changes nothing.
+    // etcd responds to a membership change before Raft knows that it is applied, and Raft silently drops
+    // another change proposed in that window. Committing a no-op entry waits out the window.
     if (request.kind.startsWith('member_') && request.kind !== 'member_list') {
       return this.call(as, { kind: 'lease_revoke', lease_revoke: { ID: noSuchId } });
     }
@@ -151,8 +151,8 @@ export class Comparison {
   }
 }
 
-/** A side that breaks down instead of answering differs from one that answers; the text makes sure of it. */
-async function answerOf(
+/** Calls a side, and turns a thrown error into a response that can never match the other side's. */
+async function callSide(
   side: Side,
   request: ClientRequest,
   token: ByteString | undefined,
@@ -163,7 +163,7 @@ async function answerOf(
     return {
       kind: 'error',
       code: grpcCodes.INTERNAL,
-      message: `${side.name} did not answer: ${String(error)}`,
+      message: `${side.name} did not respond: ${String(error)}`,
     };
   }
 }

@@ -1,4 +1,7 @@
-/** Where we answer otherwise than etcd 3.4 on purpose. Each has an entry of its name in docs/reference/etcd-differences.md. */
+/**
+ * Intentional differences from etcd 3.4. Each has an entry with the same name in
+ * docs/reference/etcd-differences.md.
+ */
 import { errors, grpcCodes } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, type ClientResponse, isRequestOp } from '../../core/api/rpcs.ts';
@@ -6,21 +9,21 @@ import type { WatchRequest } from '../../core/api/watch.ts';
 import { isReadOnly } from '../../core/server/apply.ts';
 import type { Names } from './names.ts';
 
-export interface Asked {
+export interface Exchange {
   readonly request: ClientRequest;
   readonly ours: ClientResponse;
 }
 
 export interface Difference {
   readonly name: string;
-  /** Requests of watches that are kept from both. */
-  readonly sparesWatch?: (request: WatchRequest, names: Names) => boolean;
-  /** Requests that are kept from both, given what our side has made known. */
-  readonly sparesBoth?: (request: ClientRequest, names: Names) => boolean;
-  /** Both sides would go on from different states: the request is kept from etcd. */
-  readonly sparesEtcd?: (asked: Asked) => boolean;
-  /** Both have answered, neither has changed anything by it that the other has not. */
-  readonly explains?: (asked: Asked, theirs: ClientResponse) => boolean;
+  /** Matches watch requests that are sent to neither side. */
+  readonly skipsWatch?: (request: WatchRequest, names: Names) => boolean;
+  /** Matches requests that are sent to neither side, given the state learned from detcd's responses. */
+  readonly skipsBoth?: (request: ClientRequest, names: Names) => boolean;
+  /** Matches requests that are not sent to etcd, because the two states would diverge. */
+  readonly skipsEtcd?: (exchange: Exchange) => boolean;
+  /** Matches a pair of different responses that leaves both sides in the same state. */
+  readonly explains?: (exchange: Exchange, theirs: ClientResponse) => boolean;
 }
 
 const isError = (response: ClientResponse, error: ClientResponse): boolean =>
@@ -38,7 +41,7 @@ const openEndedDelete = (op: RequestOp): boolean =>
     ? op.delete_range.range_end === '\0'
     : op.kind === 'txn' && operations(op).some(openEndedDelete);
 
-export const signingInWithAToken: Difference = { name: 'signing in with a token' };
+export const signingInWithAToken: Difference = { name: 'authenticating with an invalid token' };
 
 const authRefusals: readonly string[] = [
   errors.invalidAuthToken,
@@ -50,7 +53,7 @@ function isRefusedByAuth(response: ClientResponse): boolean {
   return response.kind === 'error' && authRefusals.includes(response.message);
 }
 
-/** What etcd 3.4 does for anybody, or for whoever has signed in. */
+/** Requests that etcd 3.4 allows without a token, or for any authenticated user. */
 const freeIn34: ReadonlySet<string> = new Set<ClientRequest['kind']>([
   ...(['compact', 'lease_grant', 'lease_revoke', 'lease_keep_alive', 'lease_time_to_live'] as const),
   ...(['lease_leases', 'member_list', 'alarm', 'status', 'move_leader'] as const),
@@ -60,7 +63,7 @@ function isActivation(request: ClientRequest): request is Extract<ClientRequest,
   return request.kind === 'alarm' && request.alarm.action === 'ACTIVATE';
 }
 
-/** Whether there is, however deep, a range with an end that is not behind its beginning. */
+/** Whether the value contains, at any depth, a range whose end is not after its start. */
 function hasEmptyRange(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { key, range_end } = value as { readonly key?: unknown; readonly range_end?: unknown };
@@ -69,32 +72,32 @@ function hasEmptyRange(value: unknown): boolean {
   return Object.values(value).some(hasEmptyRange);
 }
 
-/** The request goes to etcd without its token. */
-export const tokensWhileAuthIsOff: Difference = { name: 'tokens while auth is off' };
+/** The request is sent to etcd without its token. */
+export const tokensWhileAuthIsOff: Difference = { name: 'tokens while auth is disabled' };
 
 export const differences: readonly Difference[] = [
   {
-    name: 'duplicate keys behind an open-ended delete',
-    sparesEtcd: ({ request, ours }) =>
+    name: 'duplicate keys with an open-ended delete',
+    skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.duplicateKey) && operations(request).some(openEndedDelete),
   },
   {
     name: 'duplicate keys in nested transactions',
-    sparesEtcd: ({ request, ours }) =>
+    skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.duplicateKey) && operations(request).some(nestedTxn),
   },
   {
-    name: 'permissions on nothing',
-    sparesEtcd: ({ request, ours }) =>
+    name: 'permissions on empty ranges',
+    skipsEtcd: ({ request, ours }) =>
       request.kind === 'role_grant_permission' && isError(ours, errors.invalidAuthManagement),
   },
   {
     name: 'watching from a negative revision',
-    sparesWatch: (request) => request.kind === 'create' && (request.create.start_revision ?? 0) < 0,
+    skipsWatch: (request) => request.kind === 'create' && (request.create.start_revision ?? 0) < 0,
   },
   {
-    name: 'progress of watches from the future',
-    sparesWatch: (request, names) => request.kind === 'progress' && names.watchesFuture,
+    name: 'progress with a future watcher',
+    skipsWatch: (request, names) => request.kind === 'progress' && names.watchesFuture,
   },
   {
     name: 'a member added twice',
@@ -117,7 +120,7 @@ export const differences: readonly Difference[] = [
       isError(ours, errors.corrupt) && isRequestOp(request) && isReadOnly(request),
   },
   {
-    name: 'texts of maintenance refused by auth',
+    name: 'auth errors of maintenance requests',
     explains: ({ request, ours }, theirs) =>
       ['alarm', 'defragment', 'hash_kv'].includes(request.kind) &&
       ours.kind === 'error' &&
@@ -126,51 +129,51 @@ export const differences: readonly Difference[] = [
       theirs.message.replace('auth: ', 'etcdserver: ') === ours.message,
   },
   {
-    name: 'alarms of both kinds at once',
-    sparesBoth: (request, names) =>
+    name: 'both alarm types at once',
+    skipsBoth: (request, names) =>
       isActivation(request) &&
       ((request.alarm.alarm === 'CORRUPT' && names.hasAlarm('NOSPACE')) ||
         (request.alarm.alarm === 'NOSPACE' && names.hasAlarm('CORRUPT'))),
   },
   {
-    name: 'new addresses of a learner',
-    sparesBoth: (request, names) =>
+    name: 'updating the peer URLs of a learner',
+    skipsBoth: (request, names) =>
       request.kind === 'member_update' && names.isLearner(request.member_update.ID),
   },
   {
-    name: 'auth while an alarm is on',
-    sparesBoth: (request, names) =>
+    name: 'auth during an alarm',
+    skipsBoth: (request, names) =>
       (names.authIsOn && isActivation(request) && request.alarm.alarm !== 'NONE') ||
       (request.kind === 'auth_enable' && (names.hasAlarm('NOSPACE') || names.hasAlarm('CORRUPT'))),
   },
   {
-    name: 'growth in nested transactions',
-    sparesEtcd: ({ request, ours }) => isError(ours, errors.noSpace) && operations(request).some(nestedTxn),
+    name: 'NOSPACE in nested transactions',
+    skipsEtcd: ({ request, ours }) => isError(ours, errors.noSpace) && operations(request).some(nestedTxn),
   },
   {
-    name: 'permission for all of a transaction',
-    sparesEtcd: ({ request, ours }) =>
+    name: 'permission checks in transactions',
+    skipsEtcd: ({ request, ours }) =>
       isError(ours, errors.permissionDenied) && operations(request).some(isCheckedByUsOnly),
   },
   {
-    name: 'permission for ranges that hold nothing',
-    sparesBoth: (request, names) => names.authIsOn && isRequestOp(request) && hasEmptyRange(request),
-    sparesWatch: (request, names) => names.authIsOn && hasEmptyRange(request),
+    name: 'permission checks on empty ranges',
+    skipsBoth: (request, names) => names.authIsOn && isRequestOp(request) && hasEmptyRange(request),
+    skipsWatch: (request, names) => names.authIsOn && hasEmptyRange(request),
   },
   {
-    name: 'permission for open-ended watches',
-    sparesWatch: (request, names) =>
+    name: 'permission checks on open-ended watches',
+    skipsWatch: (request, names) =>
       names.authIsOn && request.kind === 'create' && request.create.range_end === '\0',
   },
   {
-    name: 'rights that 3.4 does not ask for',
-    sparesEtcd: ({ request, ours }) => isRefusedByAuth(ours) && freeIn34.has(request.kind),
+    name: 'permissions that 3.4 does not require',
+    skipsEtcd: ({ request, ours }) => isRefusedByAuth(ours) && freeIn34.has(request.kind),
   },
   tokensWhileAuthIsOff,
   signingInWithAToken,
 ];
 
-/** How often each has explained something. */
+/** Counts how often each difference was matched. */
 export class DifferenceCounts {
   private readonly used = new Map<string, number>(differences.map(({ name }) => [name, 0]));
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { differences } from './differences.ts';
 
-it('every documented difference has its entry, and every entry its rule', () => {
+it('the documented differences match the rules of the differential test', () => {
   const text = readFileSync(new URL('../../docs/reference/etcd-differences.md', import.meta.url), 'utf8');
   const [compared = ''] = text.split('\n## ');
   const entries = [...compared.matchAll(/^- \*\*(.+?)\*\*/gm)].map(([, name = '']) => name);

@@ -7,11 +7,11 @@ import { runDifferential } from './run.ts';
 import { testSeed as seed } from '../seed.ts';
 
 const callsMin = 20_000;
-/** Sequences of each profile; one holds half of `stepsMax` on average. */
+/** `runs` sequences per profile, with `stepsMax / 2` steps on average. */
 const amount = { seed, runs: 38, stepsMax: 200 };
 
-describe.runIf(hasEtcd)('the same calls to our member and to a real etcd', () => {
-  it(`get the same answers, ${callsMin} times and more`, async () => {
+describe.runIf(hasEtcd)('the same calls to detcd and to a real etcd', () => {
+  it(`get the same responses, over at least ${callsMin} calls`, async () => {
     const started = performance.now();
     const tally = await runDifferential(amount);
     const perSecond = Math.round((tally.calls / (performance.now() - started)) * 1000);
@@ -21,17 +21,17 @@ describe.runIf(hasEtcd)('the same calls to our member and to a real etcd', () =>
     );
     process.stderr.write(`documented differences:\n${tally.differences.lines.join('\n')}\n`);
     expect(tally.calls).toBeGreaterThanOrEqual(callsMin);
-    expect(tally.differences.unused, 'a rule that explains nothing hides something').toEqual([]);
+    expect(tally.differences.unused, 'an unused rule could hide a real difference').toEqual([]);
   }, 900_000);
 
-  it('would find a member that forgets a deletion, and tells the shortest way there', async () => {
+  it('detect a member that misreports a deletion, and report a minimal sequence', async () => {
     const run = runDifferential({
       seed,
       runs: 20,
       stepsMax: 60,
       only: ['keys and values'],
       makeOurs: ({ self }) => {
-        if (self === null) throw new Error('etcd is ready, so it knows itself');
+        if (self === null) throw new Error('a ready etcd must list itself as a member');
         return new Forgetful(self);
       },
     });
@@ -41,8 +41,8 @@ describe.runIf(hasEtcd)('the same calls to our member and to a real etcd', () =>
 
 class Forgetful extends MemberSide {
   override async call(...[request, token]: Parameters<MemberSide['call']>): Promise<ClientResponse> {
-    const answer = await super.call(request, token);
-    if (answer.kind !== 'delete_range' || answer.delete_range.deleted === 0) return answer;
-    return { kind: 'delete_range', delete_range: { ...answer.delete_range, deleted: 0 } };
+    const response = await super.call(request, token);
+    if (response.kind !== 'delete_range' || response.delete_range.deleted === 0) return response;
+    return { kind: 'delete_range', delete_range: { ...response.delete_range, deleted: 0 } };
   }
 }

@@ -1,4 +1,7 @@
-/** A real etcd 3.4 on loopback: calls go through its JSON gateway, watches through gRPC (HTTP/1.1 has one way at a time). */
+/**
+ * A real etcd 3.4 on loopback. Calls use its JSON gateway. Watches use gRPC, because HTTP/1.1 is not
+ * bidirectional.
+ */
 import { Agent, request as httpRequest } from 'node:http';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import type { ClusterMember } from '../../core/api/cluster.ts';
@@ -13,7 +16,7 @@ import { GrpcWatch } from './grpc_watch.ts';
 import { memberTimes, type Side, type WatchFeed } from './side.ts';
 
 const readyMsMax = 15_000;
-/** Longer than etcd itself waits before it gives up. */
+/** Longer than etcd's own request timeout. */
 const callMsMax = 20_000;
 
 const args = [
@@ -24,7 +27,7 @@ const args = [
 
 export class EtcdSide implements Side {
   readonly name = 'etcd 3.4';
-  /** The member itself, as it tells others. */
+  /** This member's entry in the member list. */
   self: ClusterMember | null = null;
   private readonly etcd: EtcdProcess;
   private readonly agent = new Agent({ keepAlive: true, maxSockets: 1 });
@@ -34,7 +37,7 @@ export class EtcdSide implements Side {
     this.etcd = etcd;
   }
 
-  /** A new one on an empty directory, already leading. */
+  /** Starts etcd on an empty directory and waits until it is ready. */
   static async start(): Promise<EtcdSide> {
     const side = new EtcdSide(await EtcdProcess.start({ args }));
     const deadline = Date.now() + readyMsMax;
@@ -46,7 +49,9 @@ export class EtcdSide implements Side {
     throw new Error(`etcd was not ready within ${readyMsMax} ms`);
   }
 
-  /** It answers linearizable reads, has published itself, and knows the cluster's version: nothing is "not capable". */
+  /**
+   * Whether etcd serves linearizable reads, has published its attributes and has decided the cluster version.
+   */
   private async isReady(): Promise<boolean> {
     const read = await this.call({ kind: 'range', range: { key: fromText('a') } });
     const list = await this.call({ kind: 'member_list', member_list: {} });
@@ -76,7 +81,7 @@ export class EtcdSide implements Side {
   private get http2(): ClientHttp2Session {
     if (this.session === null) {
       this.session = connect(this.etcd.url);
-      // A broken connection shows in what is done over it.
+      // A broken connection also fails the calls that use it.
       this.session.on('error', () => {});
     }
     return this.session;
@@ -102,7 +107,7 @@ export class EtcdSide implements Side {
           resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }),
         );
       });
-      sent.on('timeout', () => sent.destroy(new Error(`${path}: no answer within ${callMsMax} ms`)));
+      sent.on('timeout', () => sent.destroy(new Error(`${path}: no response within ${callMsMax} ms`)));
       sent.on('error', reject);
       sent.end(body);
     });
@@ -123,7 +128,7 @@ export class EtcdSide implements Side {
   }
 }
 
-/** The gateway has one form for errors of plain calls and another for those of streams. */
+/** Parses a gateway error. Unary calls and streams use different formats. */
 function errorOf(text: string): ClientResponse {
   const parsed = JSON.parse(text) as {
     readonly error: string | { readonly grpc_code: number; readonly message: string };

@@ -1,7 +1,7 @@
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import type { ByteString } from '../../core/base/bytes.ts';
 
-/** A frame of gRPC: a flag byte, four bytes of length, the message. */
+/** A gRPC frame is a flag byte, a four-byte length and the message. */
 const frameHeadBytes = 5;
 
 export function openCall(
@@ -24,7 +24,7 @@ export function frameOf(message: Uint8Array): Uint8Array {
   return Buffer.concat([head, message]);
 }
 
-/** Puts messages together from what arrives in pieces. */
+/** Reassembles gRPC messages from chunks. */
 export class Frames {
   private rest: Buffer = Buffer.alloc(0);
 
@@ -41,14 +41,14 @@ export class Frames {
   }
 }
 
-export interface GrpcAnswer {
+export interface GrpcResponse {
   readonly status: number;
   readonly message: string;
   readonly body: Uint8Array;
 }
 
-/** One call with one answer. */
-export function callOnce(stream: ClientHttp2Stream, request: Uint8Array): Promise<GrpcAnswer> {
+/** Makes a unary call. */
+export function callOnce(stream: ClientHttp2Stream, request: Uint8Array): Promise<GrpcResponse> {
   return new Promise((resolve, reject) => {
     const frames = new Frames();
     let body: Uint8Array = new Uint8Array(0);

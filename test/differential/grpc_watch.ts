@@ -4,8 +4,8 @@ import { decodeWatchResponse, encodeWatchRequest } from '../../core/api/wire.ts'
 import { frameOf, Frames } from './grpc.ts';
 import type { WatchFeed } from './side.ts';
 
-/** How long etcd may take to deliver what our side has delivered: its sync loop runs every 100 ms. */
-const patienceMs = 3000;
+/** How long to wait for etcd to deliver what detcd has delivered. etcd's sync loop runs every 100 ms. */
+const timeoutMs = 3000;
 
 /** A watch stream over gRPC. */
 export class GrpcWatch implements WatchFeed {
@@ -16,7 +16,7 @@ export class GrpcWatch implements WatchFeed {
 
   constructor(stream: ClientHttp2Stream) {
     this.stream = stream;
-    // A broken connection shows as answers that do not come.
+    // A broken connection shows up as missing responses.
     stream.on('error', () => {});
     stream.on('data', (chunk: Buffer) => {
       for (const message of this.frames.take(chunk)) this.received.push(decodeWatchResponse(message));
@@ -36,7 +36,7 @@ export class GrpcWatch implements WatchFeed {
         this.wake = null;
         resolve();
       };
-      const timer = setTimeout(end, patienceMs);
+      const timer = setTimeout(end, timeoutMs);
       this.wake = () => {
         if (condition()) end();
       };

@@ -1,4 +1,4 @@
-/** Our member alone on a virtual disk and a virtual clock, which moves only as far as an answer needs. */
+/** A single detcd member on a virtual disk. Its virtual clock advances only as far as each response needs. */
 import type { ClusterMember } from '../../core/api/cluster.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
@@ -14,11 +14,11 @@ import { RandomStream } from '../../sim/world/random.ts';
 import { memberTimes, type Side, type WatchFeed } from './side.ts';
 import { Timeline } from './timeline.ts';
 
-/** Virtual time that an answer, or the events of a watch, may take. */
-const patienceNs = 20_000 * nsPerMs;
+/** Virtual time allowed for a response or for a watch's events. */
+const timeoutNs = 20_000 * nsPerMs;
 const syncNs = 1000;
 const clientWindow = 1_000_000;
-/** Far from the numbers that leases are given in requests. */
+/** Far from the lease ids that requests use. */
 const ownId = 0x1000n;
 const firstNewId = ownId + 1n;
 
@@ -27,13 +27,13 @@ export class MemberSide implements Side {
   readonly member: Member;
   private readonly timeline = new Timeline();
   private readonly disk: VirtualDisk;
-  private readonly answers = new Map<RequestId, ClientResponse>();
+  private readonly responses = new Map<RequestId, ClientResponse>();
   private readonly feeds = new Map<StreamId, MemberWatch>();
   private readonly log: string[] = [];
   private nextRequest = 1;
   private nextStream = 1;
 
-  /** Named and reachable as its counterpart. */
+  /** `place` is the etcd member whose name and URLs this member copies. */
   constructor(place: ClusterMember) {
     const random = new RandomStream('differential');
     this.disk = new VirtualDisk(this.diskHost(), { syncMinNs: syncNs, syncMeanNs: 0 }, random.fork('disk'));
@@ -55,9 +55,9 @@ export class MemberSide implements Side {
     };
     this.member = new Member(config, this.ports(random.fork('member')), null);
     this.member.start();
-    const leading = this.timeline.run(patienceNs, () => this.member.role === 'leader');
-    if (!leading) throw new Error(`our member does not lead: ${this.log.join('; ')}`);
-    // As its counterpart, it has then published itself and decided upon the cluster's version.
+    const leading = this.timeline.run(timeoutNs, () => this.member.role === 'leader');
+    if (!leading) throw new Error(`the detcd member did not become leader: ${this.log.join('; ')}`);
+    // Like etcd, wait until it has published its attributes and decided the cluster version.
     this.timeline.run(1000 * nsPerMs, () => false);
   }
 
@@ -93,13 +93,13 @@ export class MemberSide implements Side {
       network: {
         send: nothing,
         sendSnapshot: nothing,
-        respond: (id, response) => void this.answers.set(id, response),
+        respond: (id, response) => void this.responses.set(id, response),
         sendWatch: (stream, response) => this.feeds.get(stream)?.received.push(response),
         closeWatch: (stream) => void this.feeds.delete(stream),
-        // Nobody else is there.
+        // There are no peers.
         callPeer: (_to, _call, token) =>
-          this.timeline.at(this.timeline.nowNs + nsPerMs, () => this.member.onPeerAnswer(token, null)),
-        answerPeer: nothing,
+          this.timeline.at(this.timeline.nowNs + nsPerMs, () => this.member.onPeerResponse(token, null)),
+        respondToPeer: nothing,
       },
       disk: this.disk,
       random,
@@ -110,14 +110,14 @@ export class MemberSide implements Side {
   call(request: ClientRequest, token?: ByteString): Promise<ClientResponse> {
     const id = requestId(this.nextRequest++);
     this.member.onRequest(id, request, token);
-    this.timeline.run(patienceNs, () => this.answers.has(id));
-    const answer = this.answers.get(id);
-    this.answers.delete(id);
-    if (answer === undefined) {
-      const state = this.member.failed ? `it has stopped: ${this.log.join('; ')}` : 'it goes on';
-      return Promise.reject(new Error(`our member did not answer ${request.kind}; ${state}`));
+    this.timeline.run(timeoutNs, () => this.responses.has(id));
+    const response = this.responses.get(id);
+    this.responses.delete(id);
+    if (response === undefined) {
+      const state = this.member.failed ? `it has stopped: ${this.log.join('; ')}` : 'it is still running';
+      return Promise.reject(new Error(`the detcd member did not respond to ${request.kind}; ${state}`));
     }
-    return Promise.resolve(answer);
+    return Promise.resolve(response);
   }
 
   openWatch(token?: ByteString): WatchFeed {
@@ -155,7 +155,7 @@ class MemberWatch implements WatchFeed {
   }
 
   until(condition: () => boolean): Promise<void> {
-    this.timeline.run(patienceNs, condition);
+    this.timeline.run(timeoutNs, condition);
     return Promise.resolve();
   }
 

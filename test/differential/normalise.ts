@@ -1,4 +1,7 @@
-/** Answers as text that is equal on both sides if they answered alike: ids by name, times roughly, tokens by their being there. */
+/**
+ * Formats responses so that equivalent ones compare equal. Ids become names, TTLs are approximate, and tokens
+ * are only present or absent.
+ */
 import type { LeaseTimeToLiveResponse } from '../../core/api/lease.ts';
 import type { StatusResponse } from '../../core/api/maintenance.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
@@ -7,33 +10,33 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import type { Names } from './names.ts';
 import { describeValue } from './steps.ts';
 
-/** Seconds that a sequence may take. */
+/** Upper bound on the duration of a sequence. */
 const slackSeconds = 15;
 
 export function normalised(request: ClientRequest, response: ClientResponse, names: Names): string {
   if (response.kind === 'error') return `error ${response.code}: ${response.message}`;
   const body = (response as unknown as Readonly<Record<string, unknown>>)[response.kind];
-  return describeValue(plain(withoutChance(request, response, names) ?? body, names));
+  return describeValue(plain(maskNondeterminism(request, response, names) ?? body, names));
 }
 
-/** The answer without what time, place or chance decide; null if there is nothing of the kind in it. */
-function withoutChance(request: ClientRequest, response: ClientResponse, names: Names): unknown {
+/** The response with its nondeterministic parts masked, or null if it has none. */
+function maskNondeterminism(request: ClientRequest, response: ClientResponse, names: Names): unknown {
   switch (response.kind) {
     case 'authenticate':
       return { ...response.authenticate, token: response.authenticate.token === '' ? 'none' : 'a token' };
     case 'lease_time_to_live':
       return withoutTime(response.lease_time_to_live);
     case 'lease_leases': {
-      // In the order in which they expire, which two machines need not agree upon.
+      // Leases are listed in expiry order, which can differ between the two sides.
       const { leases } = response.lease_leases;
       return { ...response.lease_leases, leases: { unordered: leases } };
     }
     case 'alarm':
       return { ...response.alarm, alarms: { unordered: response.alarm.alarms } };
     case 'hash_kv': {
-      // At a revision without keys etcd counts what has not been removed yet.
-      const decidedByChance = names.holdsChosenIds || names.removesInBackground;
-      return decidedByChance ? { ...response.hash_kv, hash: 'one of several' } : null;
+      // At a revision without keys, etcd hashes entries that compaction has not deleted yet.
+      const isNondeterministic = names.holdsChosenIds || names.removesInBackground;
+      return isNondeterministic ? { ...response.hash_kv, hash: 'one of several' } : null;
     }
     case 'status':
       return withoutSizes(response.status);
@@ -48,7 +51,7 @@ function withoutChance(request: ClientRequest, response: ClientResponse, names: 
     case 'member_promote':
       return { ...response.member_promote, members: { unordered: response.member_promote.members } };
     default:
-      return request.kind === response.kind ? null : { answerTo: request.kind, is: response };
+      return request.kind === response.kind ? null : { responseTo: request.kind, is: response };
   }
 }
 
@@ -67,12 +70,12 @@ function withoutSizes({ header, leader, errors, isLearner, ...rest }: StatusResp
     errors: { unordered: errors },
     isLearner,
     sizesMakeSense: dbSizeInUse > 0 && dbSizeInUse <= dbSize,
-    // The index is counted before an entry is applied.
+    // The commit index advances before an entry is applied.
     appliedIsCommitted: raftAppliedIndex > 0 && raftAppliedIndex <= raftIndex,
   };
 }
 
-/** Headers without who and in which term, ids by name, `{ unordered }` sorted. */
+/** Reduces headers to their revision, replaces ids with names and sorts `{ unordered }` lists. */
 function plain(value: unknown, names: Names): unknown {
   if (typeof value === 'bigint') return names.nameOf(value);
   if (Array.isArray(value)) return value.map((element: unknown) => plain(element, names));
@@ -89,8 +92,8 @@ function plain(value: unknown, names: Names): unknown {
 }
 
 /**
- * What a watch stream has delivered, one line for each event and each other answer. How events are put together into answers is
- * not compared, but that those of one revision are not split: that is said by the line of the first answer that goes on.
+ * Formats a watch stream's output, one line per event or other response. How events are batched into
+ * responses is not compared.
  */
 export function watchLines(received: readonly WatchResponse[], names: Names): string[] {
   return received.flatMap((response) => {

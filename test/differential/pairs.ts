@@ -7,27 +7,27 @@ export interface Pair {
   readonly theirs: Side;
 }
 
-/** What stands on our side, given what stands on the other. */
+/** Creates the detcd side to match the given etcd side. */
 export type MakeOurs = (theirs: EtcdSide) => Side | Promise<Side>;
 
-function beside({ self }: EtcdSide): Side {
-  if (self === null) throw new Error('etcd is ready, so it knows itself');
+function matchingMember({ self }: EtcdSide): Side {
+  if (self === null) throw new Error('a ready etcd must list itself as a member');
   return new MemberSide(self);
 }
 
-/** Gives out fresh pairs of sides. The next etcd is already starting while the one before is in use. */
+/** Provides fresh pairs of sides. It starts the next etcd while the current one is in use. */
 export class Pairs {
   private readonly makeOurs: MakeOurs;
   private next: Promise<EtcdSide> | null = null;
 
-  constructor(makeOurs: MakeOurs = beside) {
+  constructor(makeOurs: MakeOurs = matchingMember) {
     this.makeOurs = makeOurs;
   }
 
   async take(): Promise<Pair> {
     const theirs = await (this.next ?? EtcdSide.start());
     this.next = EtcdSide.start();
-    // Whoever takes it sees that it failed; nobody may.
+    // Avoid an unhandled rejection. The next `take`, if there is one, sees the failure.
     this.next.catch(() => {});
     try {
       return { ours: await this.makeOurs(theirs), theirs };
@@ -37,7 +37,7 @@ export class Pairs {
     }
   }
 
-  /** Ends what nobody has taken. */
+  /** Stops the unused etcd. */
   async close(): Promise<void> {
     const unused = await this.next?.catch(() => null);
     this.next = null;

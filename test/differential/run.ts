@@ -4,19 +4,19 @@ import { DifferenceCounts } from './differences.ts';
 import { type MakeOurs, Pairs } from './pairs.ts';
 import { expectNoDifference } from './search.ts';
 
-export interface Amount {
+export interface DifferentialOptions {
   readonly seed: number;
-  /** Sequences of each profile, and how long they may be. */
+  /** The number of sequences per profile, and their maximum length. */
   readonly runs: number;
   readonly stepsMax: number;
-  /** Names of profiles; all if absent. */
+  /** Names of the profiles to run. Default: all. */
   readonly only?: readonly string[];
-  /** Our member if absent. */
+  /** Default: a detcd member. */
   readonly makeOurs?: MakeOurs;
 }
 
-/** Throws at the first difference that is not a documented one. */
-export async function runDifferential({ seed, runs, stepsMax, only, makeOurs }: Amount): Promise<Tally> {
+/** Throws on the first undocumented difference. */
+export async function runDifferential({ seed, runs, stepsMax, only, makeOurs }: DifferentialOptions): Promise<Tally> {
   const tally: Tally = { calls: 0, byKind: new Map(), differences: new DifferenceCounts() };
   const pairs = new Pairs(makeOurs);
   try {

@@ -1,4 +1,4 @@
-/** Looks for a sequence on which the two sides differ, and makes the one it finds as small as it can. */
+/** Searches for a sequence on which the two sides differ, and shrinks it. */
 import * as fc from 'fast-check';
 import { Comparison, type Mismatch, type Tally } from './comparison.ts';
 import type { Pairs } from './pairs.ts';
@@ -11,16 +11,16 @@ export interface Search {
   readonly runs: number;
 }
 
-/** A found difference is made smaller for so long, by fast-check and then by leaving out steps. */
+/** Time limits for shrinking: first by fast-check, then by removing steps. */
 const shrinkMsMax = 30_000;
 const leaveOutMsMax = 60_000;
 
-interface Found {
+interface Counterexample {
   readonly steps: readonly Step[];
   readonly mismatch: Mismatch;
 }
 
-/** Compares on a fresh pair, so that nothing but the steps decides how it goes. */
+/** Compares on a fresh pair, so that the result depends only on the steps. */
 export async function compareFresh(
   pairs: Pairs,
   tally: Tally,
@@ -34,20 +34,20 @@ export async function compareFresh(
   }
 }
 
-/** Throws an error that tells the smallest sequence found, and both answers. */
+/** On a mismatch, throws an error with the smallest sequence found and both responses. */
 export async function expectNoDifference(
   search: Search,
   sequences: fc.Arbitrary<readonly Step[]>,
 ): Promise<void> {
   const { pairs, tally, seed, runs } = search;
   let deadline = Infinity;
-  const smallest: { found: Found | null } = { found: null };
+  const smallest: { found: Counterexample | null } = { found: null };
   const property = fc.asyncProperty(sequences, async (steps) => {
     if (Date.now() > deadline) return true;
     const mismatch = await compareFresh(pairs, tally, steps);
     if (mismatch === null) return true;
     if (deadline === Infinity) deadline = Date.now() + shrinkMsMax;
-    // What comes after the difference had no part in it.
+    // Steps after the mismatch are irrelevant.
     smallest.found = { steps: steps.slice(0, mismatch.step + 1), mismatch };
     return false;
   });
@@ -58,15 +58,18 @@ export async function expectNoDifference(
     return;
   }
   const minimal = await withoutIdleSteps(search, found, Date.now() + leaveOutMsMax);
-  throw new Error(await story(search, minimal));
+  throw new Error(await formatReport(search, minimal));
 }
 
-/** fast-check makes steps simpler; this leaves out what the difference does not need, first in large pieces, then one by one. */
-async function withoutIdleSteps({ pairs, tally }: Search, found: Found, deadline: number): Promise<Found> {
+/**
+ * Removes steps that the mismatch does not need, first in large chunks and then one by one. fast-check only
+ * simplifies steps.
+ */
+async function withoutIdleSteps({ pairs, tally }: Search, found: Counterexample, deadline: number): Promise<Counterexample> {
   let smallest = found;
   for (let size = found.steps.length >> 1; size > 0; size >>= 1) {
     for (let end = smallest.steps.length - 1; end > 0 && Date.now() < deadline; end -= size) {
-      // The last step is the one that shows the difference.
+      // Keep the last step, which shows the mismatch.
       const start = Math.max(0, end - size);
       const steps = smallest.steps.toSpliced(start, end - start);
       const mismatch = await compareFresh(pairs, tally, steps);
@@ -78,16 +81,16 @@ async function withoutIdleSteps({ pairs, tally }: Search, found: Found, deadline
   return smallest;
 }
 
-async function story({ pairs, tally, seed }: Search, { steps, mismatch }: Found): Promise<string> {
-  const again = await compareFresh(pairs, tally, steps);
+async function formatReport({ pairs, tally, seed }: Search, { steps, mismatch }: Counterexample): Promise<string> {
+  const rerun = await compareFresh(pairs, tally, steps);
   return [
-    `the answers differ (seed ${seed}), after ${steps.length} steps from a fresh start:`,
+    `the responses differ (seed ${seed}), after ${steps.length} steps from a fresh start:`,
     ...steps.map((step, position) => `  ${position + 1}. ${describeStep(step)}`),
     `at: ${mismatch.what}`,
     `  ours:   ${mismatch.ours}`,
     `  theirs: ${mismatch.theirs}`,
-    again === null
-      ? 'the same steps, done once more, did not differ: a race'
-      : 'done once more, it differs again',
+    rerun === null
+      ? 'the mismatch did not reproduce on a rerun, so it is a race'
+      : 'the mismatch reproduces on a rerun',
   ].join('\n');
 }

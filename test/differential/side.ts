@@ -1,26 +1,26 @@
-/** What the two etcds that are compared have in common: one member that can be asked, and watch streams on it. */
+/** One of the two implementations under comparison: a single member with calls and watch streams. */
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
 
 export interface Side {
   readonly name: string;
-  /** Always one answer; what is not an answer of etcd's (it is gone, say) rejects. */
+  /** Resolves with the response, including etcd errors. Rejects on a transport failure or a crash. */
   call(request: ClientRequest, token?: ByteString): Promise<ClientResponse>;
   openWatch(token?: ByteString): WatchFeed;
-  /** Lets so much time pass. */
+  /** Lets `ms` of this side's time pass. */
   pass(ms: number): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** One watch stream: what was received, oldest first. */
+/** A watch stream and the responses received on it, oldest first. */
 export interface WatchFeed {
   readonly received: readonly WatchResponse[];
   send(request: WatchRequest): void;
-  /** Waits until the condition holds, at most the side's patience. */
+  /** Waits until the condition holds or the side's timeout passes. */
   until(condition: () => boolean): Promise<void>;
   close(): void;
 }
 
-/** How both sides are set up. A short election lets a member lead at once. */
+/** Timing for both sides. A short election timeout lets a member become leader quickly. */
 export const memberTimes = { heartbeatMs: 10, electionMs: 100 } as const;

@@ -2,23 +2,27 @@ import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../core/api/watch.ts';
 import type { Symbolic } from './symbolic.ts';
 
-/** Who asks: nobody (no token), somebody with a token that never was one, or a user with the first or last token got. */
-export type Identity = 'nobody' | 'forger' | { readonly user: string; readonly token: 'first' | 'last' };
+/**
+ * The caller: anonymous (no token), a forger (an invalid token), or a user with its first or latest token.
+ */
+export type Identity = 'anonymous' | 'forger' | { readonly user: string; readonly token: 'first' | 'last' };
 
-/** One thing done on both sides. */
+/** One action, performed on both sides. */
 export type Step =
   | { readonly kind: 'call'; readonly as: Identity; readonly request: Symbolic<ClientRequest> }
   | { readonly kind: 'watch'; readonly as: Identity; readonly request: Symbolic<WatchRequest> };
 
-export const nobody: Identity = 'nobody';
+export const anonymous: Identity = 'anonymous';
 
-/** A step in one line, to be read by people: bytes outside of ASCII escaped, references as `current-2`, `lease#1`. */
+/**
+ * Formats a step on one line. Non-ASCII bytes are escaped, and references look like `current-2` or `lease#1`.
+ */
 export function describeStep(step: Step): string {
   const { as } = step;
-  const who = as === 'nobody' ? '' : as === 'forger' ? ' (forged token)' : ` (${as.user}, ${as.token} token)`;
+  const caller = as === 'anonymous' ? '' : as === 'forger' ? ' (forged token)' : ` (${as.user}, ${as.token} token)`;
   const { kind } = step.request;
   const body = (step.request as unknown as Readonly<Record<string, unknown>>)[kind];
-  return `${step.kind === 'watch' ? 'watch ' : ''}${kind}${who} ${describeValue(body)}`;
+  return `${step.kind === 'watch' ? 'watch ' : ''}${kind}${caller} ${describeValue(body)}`;
 }
 
 export function describeValue(value: unknown): string {

@@ -1,7 +1,7 @@
 /**
- * Requests with places that are filled in only when they are sent: a revision counted from the present one, a lease by the order in
- * which it was granted, a member by the order in which it came. So a sequence stays meaningful while it is being shrunk, and each
- * side gets the ids it has given out itself.
+ * Requests with placeholders that are resolved at send time: a revision relative to the current one, a lease
+ * by grant order, a member by join order. A sequence then stays meaningful while it is shrunk, and each side
+ * gets its own ids.
  */
 import type { ByteString } from '../../core/base/bytes.ts';
 
@@ -11,13 +11,13 @@ export interface RevisionRef {
   readonly plus: number;
 }
 
-/** The lease that the n-th grant brought (counted over and over); one that never existed if there was none. */
+/** The lease from the n-th grant, modulo the number of grants. A nonexistent lease if there were none. */
 export interface LeaseRef {
   readonly ref: 'lease';
   readonly index: number;
 }
 
-/** The n-th member: 0 is the one that is asked. */
+/** The n-th member. 0 is the member under test. */
 export interface MemberRef {
   readonly ref: 'member';
   readonly index: number;
@@ -35,7 +35,7 @@ export type Symbolic<T> = T extends number
           ? { readonly [Key in keyof T]: Symbolic<T[Key]> }
           : T;
 
-/** What the references stand for, on one side. */
+/** Resolves references for one side. */
 export interface Referents {
   revision(ref: RevisionRef): number;
   lease(ref: LeaseRef): bigint;

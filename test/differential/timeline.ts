@@ -3,10 +3,10 @@ interface Due {
   readonly act: () => void;
 }
 
-/** Virtual time: what is due is done in the order of time, what is due together in the order in which it was asked for. */
+/** A virtual clock. Actions run in time order, and ties run in the order in which they were scheduled. */
 export class Timeline {
   nowNs = 0;
-  /** Sorted by time; few at a time. */
+  /** Sorted by time. An array is enough, because few are pending at once. */
   private readonly due: Due[] = [];
 
   at(atNs: number, act: () => void): void {
@@ -15,7 +15,7 @@ export class Timeline {
     this.due.splice(position, 0, { atNs, act });
   }
 
-  /** Goes on until the condition holds, at most so far. Returns whether it holds. */
+  /** Runs until the condition holds, for at most `forNs`. Returns whether it holds. */
   run(forNs: number, until: () => boolean): boolean {
     const endNs = this.nowNs + forNs;
     for (;;) {

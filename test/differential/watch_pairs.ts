@@ -15,12 +15,12 @@ interface Pair {
   readonly theirs: WatchFeed;
 }
 
-/** Time to bring a new watcher up to date: a little more than a round of the sync loop. */
+/** Time for a new watcher to catch up: slightly more than one round of the sync loop. */
 const syncRoundMs = 120;
-/** How long etcd gets at the end of a sequence to deliver what it should not. */
+/** How long to wait at the end of a sequence for unexpected extra responses from etcd. */
 const surplusMs = 10;
 
-/** One watch stream for each identity on both sides. What has come is compared after every step. */
+/** One watch stream per identity on each side. The received responses are compared after every step. */
 export class WatchPairs {
   private readonly pairs = new Map<string, Pair>();
   private readonly ours: Side;
@@ -43,7 +43,8 @@ export class WatchPairs {
     await this.ours.pass(syncRoundMs);
     const mismatch = await this.compare();
     const silent = pair.ours.received.length <= before + 1;
-    // It may have to read the past without finding anything to tell, and must have done so before a compaction comes.
+    // etcd may have to scan history without finding any events. It must finish that before the next
+    // compaction.
     if (silent && ours.kind === 'create' && startsInThePast(ours.create)) await this.theirs.pass(syncRoundMs);
     return mismatch;
   }
@@ -64,7 +65,7 @@ export class WatchPairs {
     return pair;
   }
 
-  /** Our side has delivered what there is; etcd is waited for until it has delivered as much. */
+  /** Waits until etcd has delivered as much as detcd, then compares. */
   async compare(): Promise<WatchMismatch | null> {
     for (const pair of this.pairs.values()) {
       const ours = watchLines(pair.ours.received, this.ourNames);
@@ -97,13 +98,13 @@ function hasAsMuch(found: Lines, wanted: Lines): boolean {
 
 type Lines = ReadonlyMap<string, readonly string[]>;
 
-/** Watchers are independent of each other: lines are compared watcher by watcher. */
+/** Compares each watcher's lines separately, because watchers are independent. */
 function firstMismatch(ours: readonly string[], theirs: readonly string[]): WatchMismatch | null {
   const [a, b] = [byWatcher(ours), byWatcher(theirs)];
   for (const watcher of new Set([...a.keys(), ...b.keys()])) {
     const [x, y] = [a.get(watcher) ?? [], b.get(watcher) ?? []];
     for (let at = 0; at < Math.max(x.length, y.length); at++) {
-      const nothing = `${watcher}: nothing after ${at} answers`;
+      const nothing = `${watcher}: nothing after ${at} responses`;
       if (x[at] !== y[at]) return { ours: x[at] ?? nothing, theirs: y[at] ?? nothing };
     }
   }

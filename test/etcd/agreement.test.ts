@@ -1,4 +1,4 @@
-/** Members agree in the end: whatever one of them has otherwise is told. */
+/** Checks that the convergence check reports every kind of difference between members. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../core/server/member.ts';
@@ -7,7 +7,7 @@ import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { differentHashes, laggingWatchers } from '../../sim/services/etcd/recovery.ts';
 import { openCluster } from './open_cluster.ts';
 
-function quiet(): Cluster {
+function idleCluster(): Cluster {
   const workload = registers({ ...mixedRegisters, pauseMeanMs: 10 });
   const { cluster, run } = openCluster({ seed: 'agreement', clients: 2, workload });
   cluster.run(1_500_000_000);
@@ -15,9 +15,9 @@ function quiet(): Cluster {
   return cluster;
 }
 
-const cluster = quiet();
+const cluster = idleCluster();
 
-function told(): string | null {
+function difference(): string | null {
   return (cluster.disagreement() ?? laggingWatchers(cluster) ?? differentHashes(cluster))?.message ?? null;
 }
 
@@ -29,7 +29,7 @@ function memberOf(number: number): Member {
 
 type Field = readonly [object: object, name: string, value: unknown];
 
-/** By what is different on one member. */
+/** Each mutant changes one member. Its key is part of the expected message. */
 const mutants: Readonly<Record<string, (number: number, by: number) => Field>> = {
   applied: (number, by) => {
     const member = memberOf(number);
@@ -39,37 +39,37 @@ const mutants: Readonly<Record<string, (number: number, by: number) => Field>> =
     const member = memberOf(number);
     return [member, 'commitIndex', member.commitIndex + by];
   },
-  'has another state': (number, by) => {
+  'differs from that of': (number, by) => {
     const member = memberOf(number);
     return [member, 'stateDigest', member.stateDigest + by];
   },
   'is not running': (number) => [cluster.processes[number - 1] ?? {}, 'member', null],
-  'did not come to the last revision': (number, by) => {
+  'did not catch up to the latest revision': (number, by) => {
     const watches = memberOf(number).state?.watches ?? {};
     return [watches, by % 2 === 0 ? 'unsyncedCount' : 'victimCount', by];
   },
-  'two hashes': (number, by) => {
+  'different hashes': (number, by) => {
     const { store } = memberOf(number);
-    if (store === null) throw new Error('it has come up');
+    if (store === null) throw new Error('the member has no store');
     const { hash, ...rest } = store.hashKv();
     return [store, 'hashKv', () => ({ ...rest, hash: (hash + by) >>> 0 })];
   },
 };
 
-describe('members in the end', () => {
-  it.each(Object.keys(mutants))('do not agree, and that is told: %s', (words) => {
+describe('the convergence check', () => {
+  it.each(Object.keys(mutants))('reports a difference: %s', (expected) => {
     fc.assert(
       fc.property(fc.constantFrom(1, 2, 3), fc.integer({ min: 1, max: 1000 }), (number, by) => {
-        expect(told()).toBeNull();
-        const [object, name, value] = mutants[words]?.(number, by) ?? [{}, '', null];
+        expect(difference()).toBeNull();
+        const [object, name, value] = mutants[expected]?.(number, by) ?? [{}, '', null];
         const own = Object.getOwnPropertyDescriptor(object, name);
         Object.defineProperty(object, name, { value, configurable: true, writable: true });
-        const sentence = told();
+        const message = difference();
         if (own === undefined) Reflect.deleteProperty(object, name);
         else Object.defineProperty(object, name, own);
-        expect(sentence).toContain(words);
+        expect(message).toContain(expected);
       }),
-      // Of each invariant so many violations are kept, and hashes are one.
+      // Only three violations of each invariant are kept, and the hash check is an invariant.
       { numRuns: 3 },
     );
   });

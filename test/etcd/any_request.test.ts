@@ -7,7 +7,7 @@ import { RandomStream } from '../../sim/world/random.ts';
 
 const requests = { ...rpcs, watch: watchRpc, snapshot: snapshotRpc };
 
-/** `message.field` of all fields that a message and those in it have on the wire. */
+/** Collects `message.field` for every field that is present on the wire, including nested ones. */
 function fieldsIn(schema: AnySchema, reader: ProtobufReader, found: Set<string>): void {
   while (reader.next()) {
     const field = schema.fields.find(({ number }) => number === reader.field);
@@ -26,7 +26,7 @@ function fieldsOf(schema: AnySchema, all: Set<string> = new Set()): Set<string> 
   return all;
 }
 
-test('every field of every request is drawn; the same seed draws the same', () => {
+test('generates every field of every request, deterministically', () => {
   const drawn = new Set<string>();
   const all = new Set<string>();
   const random = new RandomStream('1');
@@ -44,7 +44,7 @@ test('every field of every request is drawn; the same seed draws the same', () =
   expect([...all].filter((each) => !drawn.has(each))).toEqual([]);
 });
 
-test('friendly requests are let in; hostile ones have what hurts', () => {
+test('friendly requests are valid, and hostile ones contain edge cases', () => {
   const random = new RandomStream('2');
   for (let i = 0; i < 200; i++) expect(validateRequest(anyClientRequest(random))).toBeNull();
   const hostile = Array.from({ length: 400 }, () => anyRequest(random, { hostilePercent: 100 }));
@@ -54,7 +54,7 @@ test('friendly requests are let in; hostile ones have what hurts', () => {
   expect(anyV2Request(random).path.startsWith('/1/')).toBe(true);
 });
 
-test('an entry of the log has the request under its field', () => {
+test('a log entry holds the request in its field of the raft request', () => {
   const bytes = new Uint8Array([0x0a, 1, 0x61]);
   const put = { kind: 'put', path: rpcs.put.grpcPath, bytes } as const;
   expect(entryOf(put, 7)).toEqual(Uint8Array.from([0x22, 3, ...bytes, 0xa2, 6, 2, 8, 7]));

@@ -8,7 +8,7 @@ import { withStoredFaults } from '../fault_schedules.ts';
 
 const calm: EtcdScenario = {
   name: 'bad-users',
-  description: 'One of them.',
+  description: 'One misbehaving client.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 3000,
@@ -17,8 +17,8 @@ const calm: EtcdScenario = {
   sometimes: [],
 };
 
-it('a member that nobody knows is not promoted, whoever is asked, whatever its id', () => {
-  const answers: string[] = [];
+it('every member rejects the promotion of an unknown member id', () => {
+  const results: string[] = [];
   const scenario: EtcdScenario = {
     ...calm,
     *workload(client) {
@@ -27,15 +27,15 @@ it('a member that nobody knows is not promoted, whoever is asked, whatever its i
       for (let member = 1; member <= 3; member++) {
         const request = { kind: 'member_promote', member_promote: { ID: 2n ** 64n - 1n } } as const;
         const outcome = yield* client.etcd.call(request, { endpoint: nodeId(member) });
-        answers.push(outcome.status === 'ok' ? 'ok' : outcome.message);
+        results.push(outcome.status === 'ok' ? 'ok' : outcome.message);
       }
     },
   };
   expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
-  expect(answers).toEqual(Array.from({ length: 3 }, () => 'etcdserver: member not found'));
+  expect(results).toEqual(Array.from({ length: 3 }, () => 'etcdserver: member not found'));
 });
 
-it('a client that vanished leaves nothing: no lease, no watch', () => {
+it('a killed client leaves no lease or watch behind', () => {
   const key = fromText('held');
   const scenario: EtcdScenario = {
     ...calm,
@@ -48,9 +48,9 @@ it('a client that vanished leaves nothing: no lease, no watch', () => {
       yield* etcd.watch({ key });
       for (;;) yield* etcd.put(key, key, { lease: 7n });
     },
-    *nemesis(story) {
-      yield* story.sleep(2500);
-      yield* story.until(() => story.vanish(2), 1000);
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(2500);
+      yield* nemesis.until(() => nemesis.vanish(2), 1000);
     },
   };
   const run = openRun({ scenario: { ...scenario, durationMs: 6500 }, seed: '1' });
@@ -64,7 +64,7 @@ it('a client that vanished leaves nothing: no lease, no watch', () => {
   expect(left()).toEqual([0, 0, 0]);
 });
 
-it('forged messages find a member that listens to what was said to another', () => {
+it('forged messages expose a member that accepts messages addressed to another member', () => {
   const { verdict } = runScenario(
     withStoredFaults({
       scenario: forgedMessages,
@@ -76,8 +76,8 @@ it('forged messages find a member that listens to what was said to another', () 
   expect(verdict.passed).toBe(false);
 });
 
-it('a member that is added at an address without a machine is missed by nobody', () => {
-  let answer = '';
+it('adding a member at an address without a machine causes no violation', () => {
+  let status = '';
   const scenario: EtcdScenario = {
     ...calm,
     machines: { etcd: etcd({ strictReconfiguration: false }) },
@@ -85,9 +85,9 @@ it('a member that is added at an address without a machine is missed by nobody',
       if (number > 1) return;
       yield* etcd.sleep(2000);
       const peerURLs = [fromText('http://nowhere:1')];
-      answer = (yield* etcd.call({ kind: 'member_add', member_add: { peerURLs } })).status;
+      status = (yield* etcd.call({ kind: 'member_add', member_add: { peerURLs } })).status;
     },
   };
   expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
-  expect(answer).toBe('ok');
+  expect(status).toBe('ok');
 });

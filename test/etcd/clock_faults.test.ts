@@ -5,15 +5,15 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { epochNs } from '../../sim/world/time.ts';
-import { kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const second = 1_000_000_000;
 
-/** Linearizable reads have rounds of heartbeats of their own. */
+/** A workload without reads, because linearizable reads send extra heartbeats. */
 const writes = { workload: registers({ ...mixedRegisters, get: 0, pauseMeanMs: 40, anyCallsPer100: 0 }) };
 
-/** When a member sent its rounds of heartbeats to another one, between two times. */
+/** Returns the times in an interval at which a member sent heartbeats. */
 function heartbeatsOf(file: RunFile, from: number, [first, last]: readonly [number, number]): number[] {
   const { trace } = file;
   const type = messageTypeNames.indexOf('MsgHeartbeat');
@@ -27,15 +27,15 @@ describe('a clock', () => {
   it.each([
     ['fast', 500_000, 66.7],
     ['slow', -500_000, 200],
-  ] as const)('that runs %s makes its member faster or slower', (_, ppm, everyMs) => {
+  ] as const)('that runs %s changes the heartbeat interval', (_, ppm, everyMs) => {
     let leader = 0;
     const file = passed(
-      troubled(function* (story) {
-        leader = story.leader();
-        story.clockDrift(leader, ppm);
-        yield* story.sleep(1100);
-        story.clockDrift(leader, 0);
-        yield* story.sleep(500);
+      scenarioWith(function* (nemesis) {
+        leader = nemesis.leader();
+        nemesis.clockDrift(leader, ppm);
+        yield* nemesis.sleep(1100);
+        nemesis.clockDrift(leader, 0);
+        yield* nemesis.sleep(500);
       }, writes),
     );
     expect(kindsOf(file)).toEqual(['clockDrift', 'clockDrift']);
@@ -45,16 +45,16 @@ describe('a clock', () => {
     expect(mean / 1_000_000).toBeCloseTo(everyMs, 0);
   });
 
-  it('that stands still lets no timer fall due; then they go on where they were', () => {
+  it('fires no timer while frozen, and resumes its timers when thawed', () => {
     let leader = 0;
     const file = passed(
-      troubled(function* (story) {
-        leader = story.leader();
-        yield* story.sleep(330);
-        story.freezeClock(leader);
-        yield* story.sleep(800);
-        story.thawClock(leader);
-        yield* story.sleep(400);
+      scenarioWith(function* (nemesis) {
+        leader = nemesis.leader();
+        yield* nemesis.sleep(330);
+        nemesis.freezeClock(leader);
+        yield* nemesis.sleep(800);
+        nemesis.thawClock(leader);
+        yield* nemesis.sleep(400);
       }, writes),
     );
     expect(kindsOf(file)).toEqual(['clockFreeze', 'clockThaw']);
@@ -62,22 +62,22 @@ describe('a clock', () => {
     expect(heartbeatsOf(file, leader, [from, to])).toEqual([]);
     const next = heartbeatsOf(file, leader, [to, Infinity])[0] ?? 0;
     const before = heartbeatsOf(file, leader, [0, from]).at(-1) ?? 0;
-    // A heartbeat leaves when the sync that is under way is done.
+    // A heartbeat may wait for a pending sync.
     const late = next - to - (100_000_000 - (from - before));
     expect(Math.abs(late)).toBeLessThan(5_000_000);
-    const answered = rows(file, 'send', (row) => {
+    const sent = rows(file, 'send', (row) => {
       const at = file.trace.timesNs[row] ?? 0;
       return file.trace.lanes[row] === leader && at > from && at < to;
     });
-    expect(answered.length).toBeGreaterThan(0);
+    expect(sent.length).toBeGreaterThan(0);
   });
 
-  it('that is stepped shows another time of day, and nothing else changes', () => {
-    const stepped = troubled(function* (story) {
-      yield* story.sleep(100);
-      story.clockStep(1, 3_600_000);
-      story.clockStep(2, -5000);
-      yield* story.sleep(100);
+  it('changes only its wall-clock time when stepped', () => {
+    const stepped = scenarioWith(function* (nemesis) {
+      yield* nemesis.sleep(100);
+      nemesis.clockStep(1, 3_600_000);
+      nemesis.clockStep(2, -5000);
+      yield* nemesis.sleep(100);
     });
     const run = openRun({ scenario: stepped, seed: '1' });
     run.runUntil(2 * second);
@@ -92,30 +92,30 @@ describe('a clock', () => {
     expect(file.info.verdict.violations).toEqual([]);
   });
 
-  it('of a suspended machine misses the time that the pause took', () => {
-    const suspended = troubled(function* (story) {
-      story.suspend(1);
-      yield* story.sleep(500);
-      story.unsuspend(1);
+  it('of a suspended machine does not count the pause', () => {
+    const suspended = scenarioWith(function* (nemesis) {
+      nemesis.suspend(1);
+      yield* nemesis.sleep(500);
+      nemesis.unsuspend(1);
     });
     const run = openRun({ scenario: suspended, seed: '1' });
     run.runUntil(2.5 * second);
-    const shown = clusterOf(run).processes.map(({ clock }) => clock.nowNs());
-    expect(shown).toEqual([2 * second, 2.5 * second, 2.5 * second]);
+    const readings = clusterOf(run).processes.map(({ clock }) => clock.nowNs());
+    expect(readings).toEqual([2 * second, 2.5 * second, 2.5 * second]);
     expect(kindsOf(run.close())).toEqual(['pause', 'clockFreeze', 'clockThaw', 'resume']);
   });
 
-  it('is not touched by what changes nothing, and outlives a crash', () => {
+  it('ignores faults that change nothing, and survives a crash', () => {
     const file = passed(
-      troubled(function* (story) {
-        story.clockDrift(1, 0);
-        story.thawClock(1);
-        story.clockStep(1, 0);
-        story.clockDrift(1, 100);
-        story.clockDrift(1, 100);
-        yield* story.bounce(1, 100);
-        story.clockDrift(1, 100);
-        yield* story.sleep(100);
+      scenarioWith(function* (nemesis) {
+        nemesis.clockDrift(1, 0);
+        nemesis.thawClock(1);
+        nemesis.clockStep(1, 0);
+        nemesis.clockDrift(1, 100);
+        nemesis.clockDrift(1, 100);
+        yield* nemesis.bounce(1, 100);
+        nemesis.clockDrift(1, 100);
+        yield* nemesis.sleep(100);
       }),
     );
     expect(kindsOf(file)).toEqual(['clockDrift', 'crash', 'restart']);

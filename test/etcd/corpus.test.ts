@@ -6,8 +6,8 @@ import { isThorough } from '../runs.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 
 /**
- * Pinned digests. A change that moves them must mean to: rewrite the file with DETCD_UPDATE=1 and say why in the commit. They also
- * hold other machines and engine versions to the same bytes.
+ * Pinned trace digests. They also check that every machine and JavaScript engine produces the same bytes. If
+ * a change alters them on purpose, regenerate the file with DETCD_UPDATE=1 and explain why in the commit.
  */
 const file = new URL('testdata/digests.json', import.meta.url);
 const updates = process.env['DETCD_UPDATE'] === '1';
@@ -18,7 +18,7 @@ const seeds = isWhole ? ['1', '2', '3'] : ['1'];
 const scenarios = allScenarios.filter(
   ({ name }, position) => isWhole || position % 8 === 0 || !(name in pinned),
 );
-/** Other systems' stories need the time of a whole failover. */
+/** Scenarios of other systems need enough time for a full failover. */
 const short = ({ machines }: CompleteScenario) => ({
   members: 3,
   clients: 3,

@@ -16,7 +16,7 @@ describe('killing every member at any event', () => {
     );
   });
 
-  it('a snapshot counts, too, if only the backend had told the member that its entries are committed', () => {
+  it('a snapshot survives a crash when only the backend showed that its entries were committed', () => {
     const { cluster, run } = openCluster({ seed: '1', clients: 1, snapshotCount: 1 });
     const isDue = vi.spyOn(SnapshotMaker.prototype, 'isDue').mockReturnValue(false);
     onTestFinished(() => isDue.mockRestore());

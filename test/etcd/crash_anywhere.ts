@@ -7,13 +7,13 @@ import { openCluster } from './open_cluster.ts';
 export interface CrashPlan {
   readonly seed: number;
   readonly members: number;
-  /** Every member loses power after this many events of the scheduler, and again after as many more. */
+  /** For each element: all members lose power after this many more scheduler events. */
   readonly events: readonly number[];
   readonly modes: readonly CrashMode[];
-  /** Entries between snapshots: a few make snapshots, log compaction and catching up by snapshot frequent. */
+  /** The number of entries between snapshots. A small value makes snapshots and log compaction frequent. */
   readonly snapshotCount: number;
-  /** The last member hears nothing until each crash, so that it has much to catch up with. */
-  readonly cutsOffLast: boolean;
+  /** Whether the last member is isolated before each crash, so that it has a lot to catch up on. */
+  readonly isolatesLast: boolean;
 }
 
 export const crashPlans = fc.record<CrashPlan>({
@@ -25,10 +25,10 @@ export const crashPlans = fc.record<CrashPlan>({
     maxLength: 5,
   }),
   snapshotCount: fc.constantFrom(10, 30, 100_000),
-  cutsOffLast: fc.boolean(),
+  isolatesLast: fc.boolean(),
 });
 
-/** Runs under load, kills every member at the planned events, and returns the violations in words. */
+/** Runs under load, crashes all members at the planned events, and returns the violation messages. */
 export function crashEveryMemberAt(plan: CrashPlan): string[] {
   const { cluster, run } = openCluster({
     seed: String(plan.seed),
@@ -42,9 +42,9 @@ export function crashEveryMemberAt(plan: CrashPlan): string[] {
   const last = [plan.members];
   const others = cluster.members.slice(0, -1);
   for (const events of plan.events) {
-    if (plan.cutsOffLast && plan.members > 1) {
-      cluster.injector.apply({ kind: 'cut', from: others, to: last });
-      cluster.injector.apply({ kind: 'cut', from: last, to: others });
+    if (plan.isolatesLast && plan.members > 1) {
+      cluster.injector.apply({ kind: 'partition', from: others, to: last });
+      cluster.injector.apply({ kind: 'partition', from: last, to: others });
       cluster.run(scheduler.nowNs + 3000 * nsPerMs);
       cluster.injector.apply({ kind: 'heal' });
     }

@@ -14,11 +14,11 @@ function run(request: Pick<RunRequest, 'scenario' | 'seed'> & Partial<RunRequest
   return runScenario({ ...short, ...request });
 }
 
-/** A part of the catalogue in `npm test`; all of it in the long checks. */
+/** `npm test` runs a sample of the catalogue, and the long checks run all of it. */
 const tried = catalogue.filter((_, position) => isThorough || position % 40 === 0);
 
 describe.each(tried)('$name', (scenario) => {
-  it('gives the same file for the same seed, and another for another seed', () => {
+  it('gives the same file for the same seed, and a different one for a different seed', () => {
     const first = run({ scenario, seed: '11' });
     const second = run({ scenario, seed: '11' });
     expect(Buffer.from(encodeRunFile(second)).equals(Buffer.from(encodeRunFile(first)))).toBe(true);
@@ -57,7 +57,7 @@ describe('a run', () => {
     }
   });
 
-  it('does nothing before its time: without faults every operation is answered', () => {
+  it('without faults, completes every operation and has one election', () => {
     const { info, trace } = run({ scenario: calm, seed: '1' });
     expect(info.summary.operations.unknown).toBe(0);
     expect(info.summary.operations.ok).toBeGreaterThan(100);
@@ -70,11 +70,11 @@ describe('a run', () => {
     ['Date.now', () => Date.now()],
     ['setTimeout', () => setTimeout(() => undefined, 1)],
     ['queueMicrotask', () => queueMicrotask(() => undefined)],
-  ])('refuses %s, and gives it back afterwards', (name, reach) => {
+  ])('forbids %s, and restores it afterwards', (name, reach) => {
     const scenario: EtcdScenario = {
       ...calm,
-      *nemesis(story) {
-        yield* story.sleep(10);
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(10);
         reach();
       },
     };

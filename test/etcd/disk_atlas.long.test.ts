@@ -6,14 +6,14 @@ import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
-import { firstRead, lieAbout } from '../recorded_reads.ts';
+import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
 import { openCluster } from './open_cluster.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
 interface Bench {
   readonly cluster: Cluster;
-  /** Lets the time go on. */
+  /** Advances simulated time. */
   readonly wait: (ms: number) => void;
   readonly end: () => { readonly verdict: Verdict };
 }
@@ -44,8 +44,8 @@ function statusOf(verdict: Verdict, name: string): CheckResult['status'] | undef
   return verdict.checks.find((check) => check.id === name)?.status;
 }
 
-describe('the atlas in a cluster', () => {
-  it('refuses what is too much: nothing happens and nothing is recorded', () => {
+describe('the fault atlas in a cluster', () => {
+  it('vetoes excess damage: the fault is neither injected nor recorded', () => {
     const { cluster } = loaded(3);
     expect(cluster.injector.apply(failing(1))).toBe(true);
     const before = cluster.world.trace.length;
@@ -57,7 +57,7 @@ describe('the atlas in a cluster', () => {
     expect(cluster.disk(2).faults.syncError).toBe(false);
   });
 
-  it('counts a member again as soon as it has started on a good disk and caught up, not before', () => {
+  it('counts a member as repaired only after it has restarted on a healthy disk and caught up', () => {
     const { cluster, wait } = loaded(3);
     cluster.injector.apply(failing(1));
     wait(500);
@@ -71,7 +71,7 @@ describe('the atlas in a cluster', () => {
     expect(cluster.injector.apply(failing(2))).toBe(true);
   });
 
-  it('counts a member again after a fault that never took effect, or a stall, without a start', () => {
+  it('needs no restart after a stall, or after a fault that never took effect', () => {
     const { cluster, wait } = loaded(3);
     const readError: FaultAction = { kind: 'diskFaults', member: 1, faults: { readError: true } };
     expect(cluster.injector.apply(readError)).toBe(true);
@@ -85,7 +85,7 @@ describe('the atlas in a cluster', () => {
     expect(cluster.injector.apply(readError)).toBe(true);
   });
 
-  it('starts no process on a page cache that shows what the disk has not got', () => {
+  it('vetoes a start on a page cache that hides a failed sync', () => {
     const { cluster, wait } = loaded(3);
     cluster.injector.apply(failing(1));
     wait(500);
@@ -97,7 +97,7 @@ describe('the atlas in a cluster', () => {
     expect(cluster.injector.apply(restart(1))).toBe(true);
   });
 
-  it('a fault on a member that does not exist is a mistake', () => {
+  it('a fault on a member that does not exist is a usage error', () => {
     const { cluster } = loaded(3);
     expect(() => cluster.injector.apply(failing(4))).toThrow('c1 is a client');
     expect(() => cluster.injector.apply(failing(6))).toThrow(UsageError);
@@ -105,7 +105,7 @@ describe('the atlas in a cluster', () => {
 });
 
 describe('the verdict on damaged disks', () => {
-  it('does not excuse a member whose fault has passed: it must come back', () => {
+  it('requires a member to recover after a transient fault', () => {
     const { cluster, wait, end } = loaded(3);
     cluster.injector.apply(failing(1));
     wait(500);
@@ -118,7 +118,7 @@ describe('the verdict on damaged disks', () => {
     expect(statusOf(verdict, 'etcd/progress')).toBe('passed');
   });
 
-  it('within the atlas a forgetful member breaks only its own promises, and that is said', () => {
+  it('within the atlas, reports only the durability of a forgetful member as not guaranteed', () => {
     const { cluster, wait, end } = loaded(4);
     const liar = cluster.members.find((member) => member !== cluster.leader()) ?? 0;
     cluster.injector.apply(lying(liar));
@@ -138,12 +138,12 @@ describe('the verdict on damaged disks', () => {
     expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: false });
   });
 
-  it('does not excuse the others for what a forgetful member did', () => {
+  it('does not excuse other members because of a forgetful one', () => {
     const { cluster, wait } = loaded(4);
     cluster.injector.apply(lying(1));
     const { invariants } = cluster.world;
     const blamed = (): unknown => invariants.violations.map(({ members }) => members);
-    // It has not lied yet.
+    // The disk has not lied yet.
     invariants.onPanic(1, 'made up');
     expect(blamed()).toEqual([[1]]);
     wait(500);
@@ -154,7 +154,7 @@ describe('the verdict on damaged disks', () => {
     expect(invariants.expected).toHaveLength(1);
   });
 
-  it('finds a planted bug on damaged disks all the same', () => {
+  it('still finds an injected bug on damaged disks', () => {
     const { cluster, wait, end } = loaded(3, ['respond-before-fsync']);
     cluster.injector.apply({
       kind: 'disk',
@@ -175,8 +175,8 @@ describe('the verdict on damaged disks', () => {
   });
 });
 
-describe('without restriction', () => {
-  /** Three of five disks lie, and all lose power. */
+describe('in unrestricted mode', () => {
+  /** Three of five disks lie about syncs, and then all members lose power. */
   function lossOfMajority(): Bench & { readonly lostNs: number } {
     const bench = loaded(5);
     const { cluster, wait } = bench;
@@ -185,8 +185,8 @@ describe('without restriction', () => {
     const honest = cluster.members.filter((member) => member !== cluster.leader()).slice(0, 2);
     const liars = cluster.members.filter((member) => !honest.includes(member));
     for (const member of liars) cluster.injector.apply(lying(member));
-    // The honest ones are cut off, so that only liars have what clients are told.
-    cluster.injector.apply({ kind: 'cut', from: liars, to: honest });
+    // Partition the healthy members, so that only the lying disks have the acknowledged writes.
+    cluster.injector.apply({ kind: 'partition', from: liars, to: honest });
     wait(1000);
     for (const member of cluster.members) cluster.injector.apply(crash(member));
     cluster.injector.apply({ kind: 'heal' });
@@ -195,7 +195,7 @@ describe('without restriction', () => {
     return { ...bench, lostNs };
   }
 
-  it('what is lost is lost as expected, and the verdict says what and since when', () => {
+  it('data loss is expected, and the verdict reports what was lost and since when', () => {
     const { end, lostNs } = lossOfMajority();
     const { verdict } = end();
     expect(verdict.violations).toEqual([]);
@@ -206,9 +206,9 @@ describe('without restriction', () => {
     expect(verdict.damage?.expected.map(({ id }) => id)).toContain('etcd/acknowledged-writes');
   });
 
-  it('what clients saw before is still judged', () => {
+  it('the history before safety was lost is still checked', () => {
     const { cluster, end, lostNs } = lossOfMajority();
-    const read = lieAbout(
+    const read = falsifyRead(
       cluster.history.calls.find((call) => firstRead(call) !== undefined && call.returnNs < lostNs),
     );
     const { verdict } = end();
@@ -217,7 +217,7 @@ describe('without restriction', () => {
     expect(verdict.violations[0]?.operations).toContain(read.id);
   });
 
-  it('a cluster without a quorum of disks makes no progress, and that was not promised', () => {
+  it('progress is not guaranteed without a quorum of intact disks', () => {
     const { cluster, wait, end } = loaded(3);
     cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
     for (const member of [1, 2]) {
@@ -232,24 +232,24 @@ describe('without restriction', () => {
     expect(verdict.damage?.expected.map(({ id }) => id)).toEqual(['etcd/progress']);
   });
 
-  it('a wiped member may start, and then safety is lost', () => {
+  it('a wiped member may start, which loses safety', () => {
     const { cluster } = loaded(3);
     cluster.injector.apply(crash(1));
     expect(cluster.injector.apply({ kind: 'diskWipe', member: 1 })).toBe(true);
     expect(cluster.injector.apply(restart(1))).toBe(false);
     cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    expect(cluster.faultSchedule.copies.safetyLostNs).toBe(-1);
+    expect(cluster.faultContext.copies.safetyLostNs).toBe(-1);
     expect(cluster.injector.apply(restart(1))).toBe(true);
-    expect(cluster.faultSchedule.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
+    expect(cluster.faultContext.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
   });
 
-  it('a member may not begin anew on a disk whose own member had only begun, if one forgets already', () => {
+  it('a member may not start on a swapped disk without a log if another member has already lost data', () => {
     const { cluster, wait } = loaded(6);
     cluster.injector.apply(crash(3));
     cluster.injector.apply({ kind: 'diskWipe', member: 3 });
     expect(cluster.injector.apply(restart(3))).toBe(true);
     const disk = cluster.processes[2]?.disk as VirtualDisk;
-    // Its directory is durable when the log gets its name, and the name is not yet.
+    // When the WAL is renamed, its directory is durable but the new name is not yet.
     while (disk.list('member/wal').length === 0) wait(0.1);
     cluster.injector.apply(crash(3));
     expect(disk.list('').length).toBeGreaterThan(0);

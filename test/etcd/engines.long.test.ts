@@ -15,12 +15,12 @@ describe.each(engines)('$name', (engine) => {
 
   it.runIf(present)('computes the pinned digests of every scenario', { timeout: 300_000 }, () => {
     expect(binary, `${engine.package} could not be installed`).not.toBeNull();
-    expect(existsSync(compiled), 'npm run build compiles what engines run').toBe(true);
+    expect(existsSync(compiled), 'run npm run build first: the engines run the compiled code').toBe(true);
     if (binary !== null) expect(differences(digestsWith(binary), pinnedDigests())).toEqual([]);
   });
 });
 
-it('a digest that differs is told with its scenario', () => {
+it('a differing digest is reported with its scenario', () => {
   const pinned = pinnedDigests();
   const [name = '', digests = []] = Object.entries(pinned)[0] ?? [];
   const moved = { ...pinned, [name]: ['0', ...digests.slice(1)] };

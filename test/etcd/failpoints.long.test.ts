@@ -10,7 +10,10 @@ import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 
-/** Does now and then what the traffic does not: what makes members pass the rarer places. */
+/**
+ * A workload of the operations that reach the rarer failpoints: leases, watches, compaction and
+ * defragmentation.
+ */
 function* rare(client: WorkloadClient): Script {
   const { etcd } = client;
   const range = prefixRange(bytes('key'));
@@ -40,7 +43,10 @@ function* rare(client: WorkloadClient): Script {
 const firstMembers = [1, 2, 3];
 const addLearner = 'beforeApplyOneConfChange';
 
-/** Alone, because members are added only when they have been connected for a while, and the log is kept for 30 s after a snapshot. */
+/**
+ * These sites each need their own run. Members can be added only after a stable period, and the log is kept
+ * for 30 s after a snapshot.
+ */
 const alone: readonly FailpointSite[] = [
   addLearner,
   'raftBeforeApplySnap',
@@ -49,16 +55,19 @@ const alone: readonly FailpointSite[] = [
   'raftAfterApplySnap',
   'raftAfterWALRelease',
 ];
-/** Only some members pass it, and not at once. */
+/** Whether only some members reach the site, and only occasionally. */
 function isRare(site: FailpointSite): boolean {
   return /^compact|^defrag|Watch|Progress|Lease|LeaderSend/.test(site);
 }
 
-/** For one place after the other: every member is armed, a follower is cut off long enough to need a snapshot, and who ends starts again. */
+/**
+ * Arms each site in turn, isolates a follower if the site needs a snapshot, and restarts the member that
+ * crashes.
+ */
 function armed(sites: readonly FailpointSite[]): EtcdScenario {
   return {
     name: 'armed',
-    description: 'Members end at one place after the other.',
+    description: 'Members crash at one failpoint after another.',
     machines: {
       etcd: etcd({ members: 3, spares: 1, snapshotCount: 20, catchUpEntries: 2, compactionBatchLimit: 5 }),
     },
@@ -68,40 +77,43 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
       [{ clients: 2, workload: rare }],
       etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 15 }),
     ),
-    *nemesis(story) {
-      yield* story.untilLeader();
+    *nemesis(nemesis) {
+      yield* nemesis.untilLeader();
       // Members are added only when all have been connected for 5 s.
-      if (sites.includes(addLearner)) yield* story.sleep(5500);
+      if (sites.includes(addLearner)) yield* nemesis.sleep(5500);
       for (const site of sites) {
-        const leader = story.leader();
-        const [victim = 0] = story.followers();
+        const leader = nemesis.leader();
+        const [victim = 0] = nemesis.followers();
         if (alone.includes(site) && site !== addLearner) {
-          story.isolate(victim);
-          yield* story.sleep(1500);
+          nemesis.isolate(victim);
+          yield* nemesis.sleep(1500);
         }
-        // What every member passes all the time ends one; what few pass now and then may be passed by any.
+        // Arm a common site on one member only. Arm a rare site on all, because any of them may reach it.
         const armedOnes = isRare(site) ? firstMembers : [victim];
-        for (const member of armedOnes) story.failpoint(member, site);
-        story.heal();
-        if (site === addLearner) yield* story.addMember(4, 'addLearner');
-        yield* story.until(() => firstMembers.some((member) => !story.isUp(member)), 6000);
-        yield* story.sleep(100);
-        for (const member of firstMembers) story.restart(member);
-        if (isRare(site) || leader === 0) yield* story.untilLeader();
+        for (const member of armedOnes) nemesis.failpoint(member, site);
+        nemesis.heal();
+        if (site === addLearner) yield* nemesis.addMember(4, 'addLearner');
+        yield* nemesis.until(() => firstMembers.some((member) => !nemesis.isUp(member)), 6000);
+        yield* nemesis.sleep(100);
+        for (const member of firstMembers) nemesis.restart(member);
+        if (isRare(site) || leader === 0) yield* nemesis.untilLeader();
       }
     },
     sometimes: [],
   };
 }
 
-/** Passed only in minutes of a run, or with a client that takes nothing: see test/server/failpoints.test.ts. */
+/**
+ * These sites need a run of several minutes, or a client that reads nothing. See
+ * test/server/failpoints.test.ts.
+ */
 const elsewhere: readonly FailpointSite[] = ['beforeCheckpointInLeaseRenew', 'beforeMoveVictims'];
 const reachable = failpointSites.filter((site) => !elsewhere.includes(site) && !alone.includes(site));
 const groups: (readonly FailpointSite[])[] = alone.map((site) => [site]);
 for (let from = 0; from < reachable.length; from += 6) groups.push(reachable.slice(from, from + 6));
 
-describe('every place at which a member can be ended', () => {
-  it('has a name of its own, and those of etcd that have no place here have a reason', () => {
+describe('every failpoint', () => {
+  it('has a unique name, and each omitted etcd failpoint has a reason', () => {
     expect(new Set(failpointSites).size).toBe(failpointSites.length);
     for (const [name, reason] of Object.entries(absentFailpoints)) {
       expect(failpointSites).not.toContain(name);
@@ -110,11 +122,11 @@ describe('every place at which a member can be ended', () => {
   });
 
   it.each(groups.map((sites) => ({ sites })))(
-    'is reached, ends the member, and nothing is lost: $sites',
+    'is reached and crashes the member without data loss: $sites',
     ({ sites }) => {
       const { info, trace } = runScenario({ scenario: armed(sites), seed: '1' });
       const texts = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
-      const ended = sites.filter((site) => texts.some((text) => text.endsWith(`ended at ${site}`)));
+      const ended = sites.filter((site) => texts.some((text) => text.endsWith(`crashed at failpoint ${site}`)));
       expect(ended).toEqual(sites);
       expect(info.verdict.violations.map(({ message }) => message)).toEqual([]);
       expect(info.verdict.passed).toBe(true);
@@ -123,7 +135,7 @@ describe('every place at which a member can be ended', () => {
     },
   );
 
-  it('is recorded, and replayed from the record', () => {
+  it('is recorded and replayed', () => {
     const scenario = armed(['raftBeforeSave', 'afterCommit']);
     const { info } = runScenario({ scenario, seed: '2' });
     const again = runScenario({ scenario, seed: '2', faultSchedule: info.faultSchedule });

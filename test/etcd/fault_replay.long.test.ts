@@ -3,103 +3,102 @@ import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { expectSameAgain, kindsOf, leftAfterShrinking, passed, troubled } from './one_trouble.ts';
+import { expectExactReplay, kindsOf, leftAfterShrinking, passed, scenarioWith } from './fault_scenario.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
-/** One of everything that links, clocks, clients and processes can suffer. */
-function* everything(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  const others = story.others(leader);
+/** Injects one of every link, clock, client and process fault. */
+function* everything(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  const others = nemesis.others(leader);
   const [one = 0, two = 0] = others;
-  const client = story.endpointOfClient(1);
-  story.hold([leader], others, ['MsgHeartbeat']);
-  story.cutOneWay([one], [two], ['MsgApp', 'MsgVote']);
-  story.slowClient(1, true);
-  story.version(one, ['partial-txn']);
-  story.driftClocks(50_000);
-  story.clockStep(two, -60_000);
-  yield* story.sleep(150);
-  story.letThrough([leader], [one], { how: 'reversed' });
-  story.letThrough([leader], [two], { how: 'lost', first: 1, only: ['MsgHeartbeat'] });
-  story.repeat([one], [leader], 'MsgAppResp', 2);
-  story.link([leader], [one], { bytesPerSecond: 20_000, queueBytes: 400, delayMinMs: 3 });
-  story.link([client], story.members, { corruptPer10k: 500 });
-  story.link(story.members, story.members, { corruptPer10k: 200, duplicatePer10k: 300 });
-  story.clog([two], [leader], 120);
-  yield* story.sleep(200);
-  story.heal();
-  story.freezeClock(one);
-  story.armFailpoints([two]);
-  yield* story.sleep(200);
-  story.thawClock(one);
-  story.disarmFailpoints();
-  story.restart(two);
-  yield* story.restartGracefully(one, 50);
-  story.kill(two);
-  story.restart(two);
-  story.suspend(leader);
-  yield* story.sleep(100);
-  story.unsuspend(leader);
-  story.slowClient(1, false);
-  yield* story.swizzle([two], 50);
-  story.ring();
-  story.bridge(leader);
-  story.split(2);
-  story.cutOffClients([leader]);
-  story.heal();
+  const client = nemesis.endpointOfClient(1);
+  nemesis.hold([leader], others, ['MsgHeartbeat']);
+  nemesis.partitionOneWay([one], [two], ['MsgApp', 'MsgVote']);
+  nemesis.slowClient(1, true);
+  nemesis.version(one, ['partial-txn']);
+  nemesis.driftClocks(50_000);
+  nemesis.clockStep(two, -60_000);
+  yield* nemesis.sleep(150);
+  nemesis.letThrough([leader], [one], { how: 'reversed' });
+  nemesis.letThrough([leader], [two], { how: 'lost', first: 1, only: ['MsgHeartbeat'] });
+  nemesis.repeat([one], [leader], 'MsgAppResp', 2);
+  nemesis.link([leader], [one], { bytesPerSecond: 20_000, queueBytes: 400, delayMinMs: 3 });
+  nemesis.link([client], nemesis.members, { corruptPer10k: 500 });
+  nemesis.link(nemesis.members, nemesis.members, { corruptPer10k: 200, duplicatePer10k: 300 });
+  nemesis.clog([two], [leader], 120);
+  yield* nemesis.sleep(200);
+  nemesis.heal();
+  nemesis.freezeClock(one);
+  nemesis.armFailpoints([two]);
+  yield* nemesis.sleep(200);
+  nemesis.thawClock(one);
+  nemesis.disarmFailpoints();
+  nemesis.restart(two);
+  yield* nemesis.restartGracefully(one, 50);
+  nemesis.kill(two);
+  nemesis.restart(two);
+  nemesis.suspend(leader);
+  yield* nemesis.sleep(100);
+  nemesis.unsuspend(leader);
+  nemesis.slowClient(1, false);
+  yield* nemesis.swizzle([two], 50);
+  nemesis.ring();
+  nemesis.bridge(leader);
+  nemesis.split(2);
+  nemesis.partitionClients([leader]);
+  nemesis.heal();
 }
 
-/** What is left: disks, the cluster's members, what a client is asked for, and the story's own words. */
-function* theRest(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  const [one = 0, two = 0] = story.others(leader);
-  story.links({ lossPer10k: 50 });
-  story.slowDisk(one, { syncMinMs: 1, syncMeanMs: 2 });
-  story.diskFaults(one, { bytesPerSecond: 1_000_000 });
-  story.stallDisk(two);
-  story.ask('moveLeader', one, leader);
-  story.call(1, { kind: 'put', key: 'asked', value: 'for' });
-  yield* story.sleep(100);
-  story.releaseDisk(two);
-  story.diskFaults(one, {});
-  story.note('the worst comes last');
-  story.unrestricted();
-  for (const member of [one, two]) story.crash(member, 'tear');
-  story.rotDisk(one, { bits: 1 });
-  story.swapDisks(one, two);
-  story.swapDisks(one, two);
-  story.wipeDisk(two);
-  story.restart(one);
-  story.reached('all was done');
+/** Injects the remaining kinds: disk faults, administrative requests, calls and annotations. */
+function* theRest(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  const [one = 0, two = 0] = nemesis.others(leader);
+  nemesis.links({ lossPer10k: 50 });
+  nemesis.slowDisk(one, { syncMinMs: 1, syncMeanMs: 2 });
+  nemesis.diskFaults(one, { bytesPerSecond: 1_000_000 });
+  nemesis.stallDisk(two);
+  nemesis.sendAdmin('moveLeader', one, leader);
+  nemesis.call(1, { kind: 'put', key: 'asked', value: 'for' });
+  yield* nemesis.sleep(100);
+  nemesis.releaseDisk(two);
+  nemesis.diskFaults(one, {});
+  nemesis.note('the worst comes last');
+  nemesis.unrestricted();
+  for (const member of [one, two]) nemesis.crash(member, 'tear');
+  nemesis.rotDisk(one, { bits: 1 });
+  nemesis.swapDisks(one, two);
+  nemesis.swapDisks(one, two);
+  nemesis.wipeDisk(two);
+  nemesis.restart(one);
+  nemesis.reached('all was done');
 }
 
-/** What bad clients do, and somebody who repeats members' messages. */
-function* badUsers(story: EtcdNemesis): Script {
-  const leader = story.leader();
-  const [one = 0, two = 0] = story.others(leader);
-  story.sendHostile(1, 20);
-  story.flood(leader, 20);
-  story.deafClient(1);
-  story.forge(leader, one, 'MsgApp', { last: 2, reaches: two });
-  story.forge(one, leader, 'MsgAppResp', { percent: 50 });
-  yield* story.until(() => story.vanish(2), 1000);
-  yield* story.sleep(500);
-  story.deafClient(1, false);
-  story.comeBack(2);
+/** Injects misbehaving clients and forged messages. */
+function* badUsers(nemesis: EtcdNemesis): Script {
+  const leader = nemesis.leader();
+  const [one = 0, two = 0] = nemesis.others(leader);
+  nemesis.sendHostile(1, 20);
+  nemesis.flood(leader, 20);
+  nemesis.deafClient(1);
+  nemesis.forge(leader, one, 'MsgApp', { last: 2, reaches: two });
+  nemesis.forge(one, leader, 'MsgAppResp', { percent: 50 });
+  yield* nemesis.until(() => nemesis.vanish(2), 1000);
+  yield* nemesis.sleep(500);
+  nemesis.deafClient(1, false);
+  nemesis.comeBack(2);
 }
 
-const stories = [
-  { what: 'bad users', trouble: badUsers, members: 3 },
-  { what: 'links, clocks, clients and processes', trouble: everything, members: 3 },
-  { what: 'disks and members', trouble: theRest, members: 5 },
+const examples = [
+  { what: 'bad users', script: badUsers, members: 3 },
+  { what: 'links, clocks, clients and processes', script: everything, members: 3 },
+  { what: 'disks and members', script: theRest, members: 5 },
 ];
-const run = ({ trouble, members }: (typeof stories)[number]): EtcdScenario =>
-  troubled(trouble, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
+const run = ({ script, members }: (typeof examples)[number]): EtcdScenario =>
+  scenarioWith(script, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
 
-it.each(stories)('faults of $what in one run: recorded, replayed event for event, told in words', (story) => {
-  const scenario = run(story);
+it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => { const scenario = run(example);
   const file = passed(scenario);
-  expectSameAgain(scenario, decodeRunFile(encodeRunFile(file)));
+  expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
   const list = JSON.parse(JSON.stringify(file.info.faultSchedule)) as readonly unknown[];
   expect(builtInFaults.parseSchedule(list, file.info.lanes)).toEqual(file.info.faultSchedule);
   for (const action of file.info.faultSchedule) {
@@ -107,19 +106,19 @@ it.each(stories)('faults of $what in one run: recorded, replayed event for event
   }
 });
 
-it('these are all kinds that there are', () => {
+it('these scripts cover every fault kind', () => {
   const found = new Set(
-    stories.flatMap((story) => kindsOf(runScenario({ scenario: run(story), seed: '1' }))),
+    examples.flatMap((example) => kindsOf(runScenario({ scenario: run(example), seed: '1' }))),
   );
   expect(builtInFaults.all.map(({ kind }) => kind).filter((kind) => !found.has(kind))).toEqual([]);
 });
 
-it.each(stories)('the shrinker takes all faults of $what away when none is needed', ({ trouble }) => {
-  expect(leftAfterShrinking(trouble)).toEqual([]);
+it.each(examples)('the shrinker removes all faults of $what if none is needed', ({ script }) => {
+  expect(leftAfterShrinking(script)).toEqual([]);
 });
 
-it('what a story does at the very beginning replays, also when clients call at once', () => {
-  const atOnce = troubled(function* () {}, {
+it('faults at time 0 replay exactly, even if clients also call at time 0', () => {
+  const atOnce = scenarioWith(function* () {}, {
     durationMs: 300,
     *workload(client) {
       for (;;) {
@@ -127,13 +126,13 @@ it('what a story does at the very beginning replays, also when clients call at o
         yield* client.sleep(50);
       }
     },
-    *nemesis(story) {
-      story.driftClocks(1000);
-      yield* story.sleep(0);
-      story.clockStep(1, 5);
+    *nemesis(nemesis) {
+      nemesis.driftClocks(1000);
+      yield* nemesis.sleep(0);
+      nemesis.clockStep(1, 5);
     },
   });
   const file = passed(atOnce);
   expect(file.info.faultSchedule.map(({ atNs }) => atNs)).toEqual([0, 0, 0, 0]);
-  expectSameAgain(atOnce, file);
+  expectExactReplay(atOnce, file);
 });

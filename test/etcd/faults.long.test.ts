@@ -10,20 +10,23 @@ import type { Script } from '../../sim/world/script.ts';
 
 const wait = 1500;
 
-/** Runs three members under load with one trouble after the first election, and replays the recorded faults. */
-function runWith(trouble: (story: EtcdNemesis) => Script): RunFile {
+/**
+ * Runs three members under load with a fault script after the first election, and checks that the run
+ * replays.
+ */
+function runWith(script: (nemesis: EtcdNemesis) => Script): RunFile {
   const scenario: EtcdScenario = {
     name: 'one-trouble',
-    description: 'One trouble.',
+    description: 'One fault script.',
     machines: { etcd: etcd({ members: 3 }) },
     clients: 2,
     durationMs: 5000,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 20 }),
-    *nemesis(story) {
-      yield* story.untilLeader();
-      yield* trouble(story);
+    *nemesis(nemesis) {
+      yield* nemesis.untilLeader();
+      yield* script(nemesis);
     },
-    sometimes: [{ goal: 'told' }],
+    sometimes: [{ goal: 'reached' }],
   };
   const file = runScenario({ scenario, seed: '1' });
   expect(file.info.verdict.violations).toEqual([]);
@@ -41,17 +44,17 @@ function dropsFor(file: RunFile, reason: (typeof dropReasons)[number]): number {
   return count(file, 'drop', (i) => file.trace.arg(i, position) === dropReasons.indexOf(reason));
 }
 
-describe('faults happen, are recorded, and replay', () => {
-  it('cut, both ways and one way', () => {
-    const file = runWith(function* (story) {
-      story.isolate(1);
-      yield* story.sleep(wait);
-      story.heal();
-      story.cutOneWay([2], [3]);
-      yield* story.sleep(wait);
-      story.heal();
+describe('faults take effect, are recorded and replay', () => {
+  it('partitions, in both directions and in one', () => {
+    const file = runWith(function* (nemesis) {
+      nemesis.isolate(1);
+      yield* nemesis.sleep(wait);
+      nemesis.heal();
+      nemesis.partitionOneWay([2], [3]);
+      yield* nemesis.sleep(wait);
+      nemesis.heal();
     });
-    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['cut', 'cut', 'heal', 'cut', 'heal']);
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['partition', 'partition', 'heal', 'partition', 'heal']);
     expect(dropsFor(file, 'partition')).toBeGreaterThan(10);
     const { trace } = file;
     const from = argument('drop', 'from');
@@ -60,15 +63,15 @@ describe('faults happen, are recorded, and replay', () => {
     expect(new Set(later.map((i) => `${trace.arg(i, from)}->${trace.lanes[i]}`))).toEqual(new Set(['2->3']));
   });
 
-  it('hold keeps messages back and mend lets all of them through', () => {
-    const file = runWith(function* (story) {
-      const leader = story.leader();
-      const [held = 0] = story.others(leader);
-      story.hold([leader], [held]);
-      yield* story.sleep(500);
-      story.release([leader], [held]);
+  it('hold delays messages, and release delivers all of them', () => {
+    const file = runWith(function* (nemesis) {
+      const leader = nemesis.leader();
+      const [held = 0] = nemesis.others(leader);
+      nemesis.hold([leader], [held]);
+      yield* nemesis.sleep(500);
+      nemesis.release([leader], [held]);
     });
-    const [hold, mend] = file.info.faultSchedule;
+    const [hold, release] = file.info.faultSchedule;
     const leader = hold?.kind === 'hold' ? hold.from[0] : 0;
     const held = hold?.kind === 'hold' ? hold.to[0] : 0;
     const { trace } = file;
@@ -79,7 +82,7 @@ describe('faults happen, are recorded, and replay', () => {
         trace.lanes[i] === held &&
         trace.arg(i, 0) === leader &&
         sent > (hold?.atNs ?? 0) &&
-        at < (mend?.atNs ?? 0)
+        at < (release?.atNs ?? 0)
       );
     });
     expect(during).toEqual([]);
@@ -87,9 +90,9 @@ describe('faults happen, are recorded, and replay', () => {
   });
 
   it.each(['keep', 'drop', 'tear'] as const)('crash (%s) and restart', (mode) => {
-    const file = runWith(function* (story) {
-      yield* story.sleep(500);
-      yield* story.bounce(story.leader(), 700, mode);
+    const file = runWith(function* (nemesis) {
+      yield* nemesis.sleep(500);
+      yield* nemesis.bounce(nemesis.leader(), 700, mode);
     });
     const [crash] = eventsOfKind(file.trace, 'crash');
     expect(crash).toBeDefined();
@@ -101,11 +104,11 @@ describe('faults happen, are recorded, and replay', () => {
   });
 
   it('pause freezes a member, resume lets it catch up', () => {
-    const file = runWith(function* (story) {
-      const leader = story.leader();
-      story.pause(leader);
-      yield* story.sleep(2500);
-      story.resume(leader);
+    const file = runWith(function* (nemesis) {
+      const leader = nemesis.leader();
+      nemesis.pause(leader);
+      yield* nemesis.sleep(2500);
+      nemesis.resume(leader);
     });
     const [pause, resume] = file.info.faultSchedule;
     const paused = pause?.kind === 'pause' ? pause.member : 0;
@@ -118,20 +121,20 @@ describe('faults happen, are recorded, and replay', () => {
     expect(file.info.summary.elections).toBeGreaterThan(1);
   });
 
-  it('links lose, double and delay', () => {
-    const file = runWith(function* (story) {
-      story.links({ lossPer10k: 1000, duplicatePer10k: 3000, reorderPer10k: 10_000, delayMeanMs: 5 });
-      yield* story.sleep(wait);
-      story.links({});
+  it('links lose, duplicate and delay messages', () => {
+    const file = runWith(function* (nemesis) {
+      nemesis.links({ lossPer10k: 1000, duplicatePer10k: 3000, reorderPer10k: 10_000, delayMeanMs: 5 });
+      yield* nemesis.sleep(wait);
+      nemesis.links({});
     });
     expect(dropsFor(file, 'loss')).toBeGreaterThan(10);
     expect(count(file, 'duplicate')).toBeGreaterThan(10);
   });
 
   it('slow disks', () => {
-    const file = runWith(function* (story) {
-      for (const member of story.members) story.slowDisk(member, { syncMinMs: 100, syncMeanMs: 0 });
-      yield* story.sleep(wait);
+    const file = runWith(function* (nemesis) {
+      for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 100, syncMeanMs: 0 });
+      yield* nemesis.sleep(wait);
     });
     const { trace } = file;
     const slow = eventsOfKind(trace, 'syncDone').filter((i) => {
@@ -140,35 +143,35 @@ describe('faults happen, are recorded, and replay', () => {
     expect(slow.length).toBeGreaterThan(10);
   });
 
-  it('what a story says and reaches is part of the list', () => {
-    const file = runWith(function* (story) {
-      story.note('a sentence');
-      story.reached('told');
-      story.reached('told');
-      yield* story.sleep(1);
+  it('notes and goals are part of the fault schedule', () => {
+    const file = runWith(function* (nemesis) {
+      nemesis.note('a note');
+      nemesis.reached('reached');
+      nemesis.reached('reached');
+      yield* nemesis.sleep(1);
     });
     expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['note', 'goal']);
-    expect(file.info.sometimes).toEqual([{ goal: 'told', reached: true }]);
+    expect(file.info.sometimes).toEqual([{ goal: 'reached', reached: true }]);
     expect(count(file, 'note')).toBe(1);
   });
 
-  it('faults that make no sense are not made: crashing what is down, resuming what runs', () => {
-    const file = runWith(function* (story) {
-      story.crash(1, 'keep');
-      story.crash(1, 'keep');
-      story.resume(2);
-      yield* story.sleep(300);
-      story.restart(1);
-      story.restart(1);
+  it('faults that do not apply are skipped: crashing a stopped member, resuming a running one', () => {
+    const file = runWith(function* (nemesis) {
+      nemesis.crash(1, 'keep');
+      nemesis.crash(1, 'keep');
+      nemesis.resume(2);
+      yield* nemesis.sleep(300);
+      nemesis.restart(1);
+      nemesis.restart(1);
     });
     expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['crash', 'restart']);
   });
 });
 
 describe('a trace', () => {
-  it('says what happened in words', () => {
-    const file = runWith(function* (story) {
-      yield* story.bounce(1, 300, 'drop');
+  it('describes its events', () => {
+    const file = runWith(function* (nemesis) {
+      yield* nemesis.bounce(1, 300, 'drop');
     });
     const lines = [Kind.boot, Kind.send, Kind.invoke, Kind.crash].map((kind) =>
       describeEvent(file, file.trace.kinds.indexOf(kind)),
@@ -183,9 +186,9 @@ describe('a trace', () => {
     );
   });
 
-  it('links every delivery to its send and every answer to its call', () => {
-    const { trace } = runWith(function* (story) {
-      yield* story.sleep(1);
+  it('links every delivery to its send and every return to its call', () => {
+    const { trace } = runWith(function* (nemesis) {
+      yield* nemesis.sleep(1);
     });
     for (const [kind, causeKind] of [
       ['deliver', 'send'],

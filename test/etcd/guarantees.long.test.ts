@@ -4,18 +4,20 @@ import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
 interface Case {
-  /** As etcd's API documentation names it. */
+  /** The guarantee's name in etcd's API documentation. */
   readonly guarantee: string;
   readonly scenario: string;
-  /** One of so many seeds, from 1 on, must show it. */
+  /** One of the seeds from 1 to this must expose the bug. */
   readonly withinSeeds: number;
-  /** Breaks the guarantee. */
+  /** An injected bug that breaks the guarantee. */
   readonly bug: BugId;
-  /** The check that must say so. */
+  /** The check that must report it. */
   readonly check: string;
 }
 
-/** Each guarantee of etcd's API: a scenario that attacks it, and a planted bug with which its check fails. */
+/**
+ * For each guarantee of etcd's API: a scenario that stresses it, and an injected bug that fails its check.
+ */
 const cases: readonly Case[] = [
   {
     guarantee: 'atomicity',
@@ -69,7 +71,7 @@ const cases: readonly Case[] = [
 ];
 
 describe('a guarantee of etcd’s API', () => {
-  it.each(cases)('$guarantee: $scenario finds $bug, and is silent without it', (example) => {
+  it.each(cases)('$guarantee: $scenario finds $bug, and passes without it', (example) => {
     const scenario = findScenario(example.scenario);
     if (scenario === undefined) throw new Error(`there is no scenario ${example.scenario}`);
     const { bug, check } = example;

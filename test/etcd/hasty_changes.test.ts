@@ -5,7 +5,7 @@ import { openRun } from '../../sim/run/run.ts';
 import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 
 // This guards the nemesis itself, which the replay of a fault schedule would bypass.
-it('hasty-changes never asks the leader of two voters to remove itself', () => {
+it('hasty-changes never sends the leader of two voters a request to remove itself', () => {
   const script = hastyChanges.nemesis;
   if (typeof script !== 'function') throw new Error('the scenario has no script');
   let removalsFromTwo = 0;
@@ -20,14 +20,14 @@ it('hasty-changes never asks the leader of two voters to remove itself', () => {
       spares: [],
       leader: () => (members.length === 3 ? 1 : Math.max(...members)),
       isLearner: () => false,
-      believesToLead: () => false,
+      believesItLeads: () => false,
     });
     const stubs: Partial<EtcdNemesis> = {
       isPaused: () => false,
       isUp: () => true,
       inject: () => true,
       reached: () => undefined,
-      ask(request, member, via) {
+      sendAdmin(request, member, via) {
         if (request !== 'removeMember') return true;
         if (members.length === 2) {
           removalsFromTwo++;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { memberLimits } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { requestOf } from '../../cli/shared/which_run.ts';
+import { requestOf } from '../../cli/shared/run_selection.ts';
 import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/knobs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -10,13 +10,13 @@ import type { Search } from '../../sim/search/candidates.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { red } from '../search/shrink/tiny.ts';
+import { alwaysFailing } from '../search/shrink/tiny.ts';
 
 const calmDays = catalogue.find(({ name }) => name === 'calm-days') as EtcdScenario;
 const short = { members: 3, clients: 2, durationMs: 1000 } as const;
 
 describe('knobs', () => {
-  it('are turned in half of the runs, each to any of its values, and never beyond what a file may ask for', () => {
+  it('are drawn in half of the runs, always with valid values', () => {
     const seen = new Map<string, Set<number>>();
     let turned = 0;
     for (let seed = 0; seed < 400; seed++) {
@@ -27,22 +27,22 @@ describe('knobs', () => {
         seen.set(name, (seen.get(name) ?? new Set()).add(value));
     }
     expect(turned / 400).toBeCloseTo(0.5, 0.8);
-    // What a scenario sets is its own.
+    // A knob that the scenario sets is never drawn.
     const expected = knobNames.filter((name) => name !== 'pageBytes');
     expect([...seen.keys()].sort()).toEqual([...expected].sort());
     for (const drawn of seen.values()) expect(drawn.size).toBeGreaterThanOrEqual(1);
   });
 
-  it('are there for every bound that a member is given', () => {
+  it('exist for every member limit', () => {
     expect(knobNames).toEqual(expect.arrayContaining(Object.keys(memberLimits)));
   });
 
-  it('switch checkpoints of leases on by their interval', () => {
+  it('enable lease checkpoints when their interval is drawn', () => {
     expect(memberSettingsOf({ leaseCheckpointMs: 1000 }).leaseCheckpoints).toBe(true);
     expect(memberSettingsOf({ clientTimeoutMs: 300 })).toEqual({});
   });
 
-  it('stand in the run and replay from there, also where fewer are left than the seed draws', () => {
+  it('are recorded in the run and replayed from there, even if they differ from those that the seed draws', () => {
     const seed = ['1', '2', '3', '4', '5', '6'].find(
       (each) => Object.keys(drawKnobs(new RandomStream(`calm-days/${each}/knobs`), {})).length > 0,
     );
@@ -61,9 +61,9 @@ describe('knobs', () => {
     }
   });
 
-  it('are turned back by the shrinker, but for those that the violation needs', () => {
+  it('are reset by the shrinker unless the violation needs them', () => {
     const request = {
-      scenario: red,
+      scenario: alwaysFailing,
       members: 1,
       clients: 1,
       seed: '1',
@@ -71,11 +71,11 @@ describe('knobs', () => {
     };
     let over = false;
     const onRun = ({ pass }: Search): void => void (over = pass === 'members');
-    const { after } = shrink(request, { goOn: () => !over, onRun });
+    const { after } = shrink(request, { shouldContinue: () => !over, onRun });
     expect(after.knobs).toEqual({});
   });
 
-  it('of a file are refused with a sentence if there are none such', () => {
+  it('from a file are rejected with a clear error if they are invalid', () => {
     const wrong = (given: Record<string, number>) => () =>
       runScenario({ scenario: calmDays, seed: '1', knobs: given });
     expect(wrong({ pages: 1 })).toThrow(/^knobs: unknown field `pages`\. The fields are requestTimeoutMs, /);

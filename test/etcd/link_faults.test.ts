@@ -7,9 +7,9 @@ import { encodeMessage } from '../../core/raft/wire.ts';
 import { frameBytes } from '../../sim/services/etcd/streams.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, dropReasons } from '../../sim/trace/kinds.ts';
-import { dropsFor, kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { dropsFor, kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
 
-/** Delivered messages between two times from one member to another: how long each was on its way. */
+/** Returns the latency of each delivered message from one member to another that was sent in an interval. */
 function transitsNs(
   file: RunFile,
   from: number,
@@ -26,16 +26,16 @@ function transitsNs(
 const ms = 1_000_000;
 
 describe('one directed link', () => {
-  it('is slow and lossy in its direction only, until its settings end', () => {
+  it('is slow and lossy in one direction only, until its override is removed', () => {
     let [leader, other] = [0, 0];
     const file = passed(
-      troubled(function* (story) {
-        leader = story.leader();
-        [other = 0] = story.others(leader);
-        story.link([leader], [other], { delayMinMs: 60, delayMeanMs: 0, lossPer10k: 2000 });
-        yield* story.sleep(1000);
-        story.link([leader], [other], {});
-        yield* story.sleep(300);
+      scenarioWith(function* (nemesis) {
+        leader = nemesis.leader();
+        [other = 0] = nemesis.others(leader);
+        nemesis.link([leader], [other], { delayMinMs: 60, delayMeanMs: 0, lossPer10k: 2000 });
+        yield* nemesis.sleep(1000);
+        nemesis.link([leader], [other], {});
+        yield* nemesis.sleep(300);
       }),
     );
     expect(kindsOf(file)).toEqual(['link', 'link']);
@@ -49,14 +49,14 @@ describe('one directed link', () => {
     expect(dropsFor(file, 'loss').every((row) => file.trace.lanes[row] === other)).toBe(true);
   });
 
-  it('is clogged: what is sent arrives when the time is over', () => {
+  it('delivers messages only after a clog ends', () => {
     let [leader, other] = [0, 0];
     const file = passed(
-      troubled(function* (story) {
-        leader = story.leader();
-        [other = 0] = story.others(leader);
-        story.clog([leader], [other], 600);
-        yield* story.sleep(1000);
+      scenarioWith(function* (nemesis) {
+        leader = nemesis.leader();
+        [other = 0] = nemesis.others(leader);
+        nemesis.clog([leader], [other], 600);
+        yield* nemesis.sleep(1000);
       }),
     );
     expect(kindsOf(file)).toEqual(['clog']);
@@ -68,12 +68,12 @@ describe('one directed link', () => {
     expect(Math.min(...arrived)).toBe(600 * ms);
   });
 
-  it('is narrow: it delays what is large, and drops what its queue has no room for', () => {
+  it('with limited bandwidth delays large messages and drops those that overflow its queue', () => {
     const file = passed(
-      troubled(function* (story) {
-        story.link(story.members, story.members, { bytesPerSecond: 3000, queueBytes: 150 });
-        yield* story.sleep(1000);
-        story.link(story.members, story.members, {});
+      scenarioWith(function* (nemesis) {
+        nemesis.link(nemesis.members, nemesis.members, { bytesPerSecond: 3000, queueBytes: 150 });
+        yield* nemesis.sleep(1000);
+        nemesis.link(nemesis.members, nemesis.members, {});
       }),
     );
     expect(dropsFor(file, 'queueFull').length).toBeGreaterThan(3);
@@ -85,17 +85,17 @@ describe('one directed link', () => {
 });
 
 describe('a flipped bit', () => {
-  const corrupting = troubled(function* (story) {
-    story.link(story.members, story.members, { corruptPer10k: 800, delayMeanMs: 20 });
-    yield* story.sleep(1200);
-    story.link(story.members, story.members, {});
-    const client = story.members.length + 1;
-    story.link([client, client + 1], story.members, { corruptPer10k: 2000 });
-    story.link(story.members, [client, client + 1], { corruptPer10k: 2000 });
-    yield* story.sleep(1200);
+  const corrupting = scenarioWith(function* (nemesis) {
+    nemesis.link(nemesis.members, nemesis.members, { corruptPer10k: 800, delayMeanMs: 20 });
+    yield* nemesis.sleep(1200);
+    nemesis.link(nemesis.members, nemesis.members, {});
+    const client = nemesis.members.length + 1;
+    nemesis.link([client, client + 1], nemesis.members, { corruptPer10k: 2000 });
+    nemesis.link(nemesis.members, [client, client + 1], { corruptPer10k: 2000 });
+    yield* nemesis.sleep(1200);
   });
 
-  it.each(['1', '5'])('is seen, and costs the connection what was on its way (seed %s)', (seed) => {
+  it.each(['1', '5'])('is detected and resets the connection (seed %s)', (seed) => {
     const file = passed(corrupting, seed);
     expect(dropsFor(file, 'corrupt').length).toBeGreaterThan(2);
     expect(dropsFor(file, 'reset').length).toBeGreaterThan(0);
@@ -112,7 +112,7 @@ describe('a flipped bit', () => {
     expect(calls.length).toBeGreaterThan(0);
   });
 
-  it('changes the checksum, whichever it is, also where the bytes still are a message', () => {
+  it('always changes the checksum', () => {
     const message = makeHeartbeat(nodeId(2), nodeId(1), 7, 12, fromText(''));
     const bytes = encodeMessage(message);
     const sum = crc32c(0, bytes);
@@ -124,7 +124,7 @@ describe('a flipped bit', () => {
   });
 });
 
-it('frames are about as large as what is in them', () => {
+it("frameBytes approximates the size of a frame's contents", () => {
   expect(frameBytes('abc')).toBe(5);
   expect(frameBytes({ key: 'k', value: new Uint8Array(100), list: [1, true, null, 2n] })).toBe(
     2 + 3 + 102 + 2 + 12,

@@ -16,7 +16,9 @@ interface ClusterOptions extends EtcdOptions {
 /** A cluster and the run that it belongs to. */
 export interface OpenCluster {
   readonly cluster: Cluster;
-  /** Its fault phase has no duration, so `finish` and `close` begin the recovery phase at the current time. */
+  /**
+   * Its fault phase has no duration, so `finish` and `close` begin the recovery phase at the current time.
+   */
   readonly run: Run;
 }
 

@@ -3,19 +3,19 @@ import { failpointSites } from '../../core/server/config.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { argument } from '../../sim/trace/kinds.ts';
-import { crashWords } from '../../sim/world/disk/disk.ts';
-import { kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { formatCrashOutcome } from '../../sim/world/disk/disk.ts';
+import { kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
 
 const busy = { clients: 4, workload: registers({ ...mixedRegisters, pauseMeanMs: 4 }) };
 
 describe('a graceful stop', () => {
-  it('ends the process with everything on its disk, and says so', () => {
+  it('ends the process after syncing everything, and is traced', () => {
     let leader = 0;
     const file = passed(
-      troubled(function* (story) {
-        leader = story.leader();
-        yield* story.restartGracefully(leader, 300);
-        yield* story.untilCaughtUp(leader);
+      scenarioWith(function* (nemesis) {
+        leader = nemesis.leader();
+        yield* nemesis.restartGracefully(leader, 300);
+        yield* nemesis.untilCaughtUp(leader);
       }),
     );
     expect(kindsOf(file)).toEqual(['stop', 'restart']);
@@ -27,13 +27,13 @@ describe('a graceful stop', () => {
     expect(rows(file, 'boot')).toHaveLength(4);
   });
 
-  it('that is under way at the end of a run is waited for, and the member starts again', () => {
+  it('that is pending at the end of a run completes, and the member restarts', () => {
     const file = passed(
-      troubled(function* (story) {
-        const [member = 1] = story.others(story.leader());
-        story.stallDisk(member);
-        yield* story.sleep(200);
-        story.stop(member);
+      scenarioWith(function* (nemesis) {
+        const [member = 1] = nemesis.others(nemesis.leader());
+        nemesis.stallDisk(member);
+        yield* nemesis.sleep(200);
+        nemesis.stop(member);
       }),
     );
     expect(kindsOf(file)).toEqual(['diskStall', 'stop']);
@@ -41,19 +41,19 @@ describe('a graceful stop', () => {
     expect(rows(file, 'boot')).toHaveLength(4);
   });
 
-  it('waits for a disk that stands still, and is not asked of who is down', () => {
+  it('waits for a stalled disk, and is skipped for a member that is down', () => {
     const file = passed(
-      troubled(function* (story) {
-        const [member = 1] = story.others(story.leader());
-        story.stallDisk(member);
-        yield* story.sleep(200);
-        story.stop(member);
-        yield* story.sleep(500);
-        story.note(story.isUp(member) ? 'still up' : 'down');
-        story.releaseDisk(member);
-        yield* story.untilDown(member, 1000);
-        story.stop(member);
-        story.restart(member);
+      scenarioWith(function* (nemesis) {
+        const [member = 1] = nemesis.others(nemesis.leader());
+        nemesis.stallDisk(member);
+        yield* nemesis.sleep(200);
+        nemesis.stop(member);
+        yield* nemesis.sleep(500);
+        nemesis.note(nemesis.isUp(member) ? 'still up' : 'down');
+        nemesis.releaseDisk(member);
+        yield* nemesis.untilDown(member, 1000);
+        nemesis.stop(member);
+        nemesis.restart(member);
       }),
     );
     expect(kindsOf(file)).toEqual(['diskStall', 'stop', 'note', 'diskRelease', 'restart']);
@@ -61,16 +61,16 @@ describe('a graceful stop', () => {
   });
 });
 
-it('a killed process leaves what was not synced to the next one, and to a later power loss', () => {
+it('after a kill, unsynced writes are visible to the next process but lost in a later power loss', () => {
   const file = passed(
-    troubled(function* (story) {
-      story.slowDisk(1, { syncMinMs: 300, syncMeanMs: 0 });
-      yield* story.sleep(450);
-      story.kill(1);
-      story.restart(1);
-      yield* story.sleep(30);
-      story.crash(1, 'drop');
-      story.restart(1);
+    scenarioWith(function* (nemesis) {
+      nemesis.slowDisk(1, { syncMinMs: 300, syncMeanMs: 0 });
+      yield* nemesis.sleep(450);
+      nemesis.kill(1);
+      nemesis.restart(1);
+      yield* nemesis.sleep(30);
+      nemesis.crash(1, 'drop');
+      nemesis.restart(1);
     }),
   );
   expect(kindsOf(file)).toEqual(['disk', 'kill', 'restart', 'crash', 'restart']);
@@ -82,27 +82,27 @@ it('a killed process leaves what was not synced to the next one, and to a later 
 });
 
 describe('a power loss', () => {
-  it('tells of every file what it kept and lost', () => {
+  it('reports the kept and lost sectors of every file', () => {
     const file = passed(
-      troubled(function* (story) {
-        for (const member of story.members) story.slowDisk(member, { syncMinMs: 300, syncMeanMs: 0 });
-        yield* story.sleep(500);
-        story.crash(1, 'keep');
-        story.crash(2, 'drop');
-        story.crash(3, 'tear');
-        yield* story.sleep(100);
-        for (const member of story.members) story.restart(member);
+      scenarioWith(function* (nemesis) {
+        for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 300, syncMeanMs: 0 });
+        yield* nemesis.sleep(500);
+        nemesis.crash(1, 'keep');
+        nemesis.crash(2, 'drop');
+        nemesis.crash(3, 'tear');
+        yield* nemesis.sleep(100);
+        for (const member of nemesis.members) nemesis.restart(member);
       }, busy),
     );
     const place = (name: string): number => argument('crash', name);
-    const told = rows(file, 'crash').map((row) => ({
+    const reported = rows(file, 'crash').map((row) => ({
       text: file.trace.text(row, place('text')),
       kept: file.trace.arg(row, place('keptSectors')),
       lost: file.trace.arg(row, place('droppedSectors')),
     }));
-    expect(told.some(({ kept }) => kept > 0)).toBe(true);
-    expect(told.some(({ lost }) => lost > 0)).toBe(true);
-    for (const { text, kept, lost } of told) {
+    expect(reported.some(({ kept }) => kept > 0)).toBe(true);
+    expect(reported.some(({ lost }) => lost > 0)).toBe(true);
+    for (const { text, kept, lost } of reported) {
       const sum = (word: string): number =>
         [...text.matchAll(new RegExp(`member/[^:]*: [^;]*${word} (\\d+)`, 'g'))].reduce(
           (total, [, count]) => total + Number(count),
@@ -112,32 +112,32 @@ describe('a power loss', () => {
     }
   });
 
-  it('has words for files and names', () => {
+  it('formats the outcome for files and names', () => {
     const files = [
       { path: 'a', keptSectors: 2, droppedSectors: 1 },
       { path: 'b', keptSectors: 0, droppedSectors: 4 },
     ];
     const outcome = { mode: 'tear', keptSectors: 2, droppedSectors: 5, tornFiles: 1 } as const;
-    expect(crashWords({ ...outcome, files, keptNames: 0, droppedNames: 1 })).toBe(
+    expect(formatCrashOutcome({ ...outcome, files, keptNames: 0, droppedNames: 1 })).toBe(
       'a: kept 2, lost 1; b: lost 4; names: lost 1',
     );
-    expect(crashWords({ ...outcome, files: [], keptNames: 0, droppedNames: 0 })).toBe('');
+    expect(formatCrashOutcome({ ...outcome, files: [], keptNames: 0, droppedNames: 0 })).toBe('');
   });
 });
 
 describe('failpoints armed at random', () => {
-  it('are a quarter of all, fire after passes of one chance in four, end members, and can be disarmed', () => {
+  it('are a quarter of all sites, fire with probability 1/4 per pass, and can be disarmed', () => {
     const drawn: ScheduledFault[] = [];
     const file = passed(
-      troubled(function* (story) {
+      scenarioWith(function* (nemesis) {
         for (let i = 0; i < 12; i++) {
-          story.armFailpoints([1]);
-          story.disarmFailpoints([1]);
+          nemesis.armFailpoints([1]);
+          nemesis.disarmFailpoints([1]);
         }
-        story.armFailpoints([2]);
-        yield* story.untilDown(2, 2000);
-        story.disarmFailpoints();
-        story.restart(2);
+        nemesis.armFailpoints([2]);
+        yield* nemesis.untilDown(2, 2000);
+        nemesis.disarmFailpoints();
+        nemesis.restart(2);
       }),
     );
     for (const each of file.info.faultSchedule) if (each.kind === 'failpoint') drawn.push(each);

@@ -8,24 +8,24 @@ import { openRun } from '../../sim/run/run.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument } from '../../sim/trace/kinds.ts';
-import { dropsFor, kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { dropsFor, kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const typeOf = (name: (typeof messageTypeNames)[number]): number => messageTypeNames.indexOf(name);
 const sentType = argument('send', 'type');
 const sentTo = argument('send', 'to');
 
-describe('links for some message types', () => {
-  it('cut only these: the others still arrive', () => {
+describe('link faults for some message types', () => {
+  it('partition drops only those types', () => {
     const file = passed(
-      troubled(function* (story) {
-        const leader = story.leader();
-        story.cutOneWay(story.others(leader), [leader], ['MsgHeartbeatResp']);
-        yield* story.sleep(700);
-        story.heal();
+      scenarioWith(function* (nemesis) {
+        const leader = nemesis.leader();
+        nemesis.partitionOneWay(nemesis.others(leader), [leader], ['MsgHeartbeatResp']);
+        yield* nemesis.sleep(700);
+        nemesis.heal();
       }),
     );
-    expect(kindsOf(file)).toEqual(['cut', 'heal']);
+    expect(kindsOf(file)).toEqual(['partition', 'heal']);
     const types = new Set(
       dropsFor(file, 'partition').map((row) => file.trace.arg(row, argument('drop', 'type'))),
     );
@@ -37,24 +37,24 @@ describe('links for some message types', () => {
     expect(during.length).toBeGreaterThan(5);
   });
 
-  it('hold only these, and give them out as told: the last first, some, none', () => {
-    let asked: number[] = [];
+  it('hold keeps only those types, and letThrough reverses or drops them', () => {
+    let link: number[] = [];
     const file = passed(
-      troubled(function* (story) {
-        const leader = story.leader();
-        const [to = 0] = story.others(leader);
-        asked = [leader, to];
-        story.hold([leader], [to], ['MsgApp', 'MsgHeartbeat']);
-        yield* story.sleep(450);
-        story.letThrough([leader], [to], { only: ['MsgHeartbeat'], how: 'reversed' });
-        yield* story.sleep(50);
-        story.letThrough([leader], [to], { only: ['MsgApp'], how: 'lost', first: 1 });
-        yield* story.sleep(50);
-        story.release([leader], [to]);
+      scenarioWith(function* (nemesis) {
+        const leader = nemesis.leader();
+        const [to = 0] = nemesis.others(leader);
+        link = [leader, to];
+        nemesis.hold([leader], [to], ['MsgApp', 'MsgHeartbeat']);
+        yield* nemesis.sleep(450);
+        nemesis.letThrough([leader], [to], { only: ['MsgHeartbeat'], how: 'reversed' });
+        yield* nemesis.sleep(50);
+        nemesis.letThrough([leader], [to], { only: ['MsgApp'], how: 'lost', first: 1 });
+        yield* nemesis.sleep(50);
+        nemesis.release([leader], [to]);
       }),
     );
-    expect(kindsOf(file)).toEqual(['hold', 'letThrough', 'letThrough', 'mend']);
-    const [from, to] = asked;
+    expect(kindsOf(file)).toEqual(['hold', 'letThrough', 'letThrough', 'release']);
+    const [from, to] = link;
     const arrived = rows(file, 'deliver', (row) => {
       const sent = file.trace.causes[row] ?? 0;
       const at = file.trace.timesNs[sent] ?? 0;
@@ -83,13 +83,13 @@ describe('links for some message types', () => {
     expect(file.trace.causes[lost[0] ?? 0]).toBe(first[0]);
   });
 
-  it('deliver once more what they delivered last', () => {
+  it('repeat delivers the last messages again', () => {
     const file = passed(
-      troubled(function* (story) {
-        const leader = story.leader();
-        yield* story.sleep(600);
-        story.repeat(story.others(leader), [leader], 'MsgHeartbeatResp', 3);
-        yield* story.sleep(300);
+      scenarioWith(function* (nemesis) {
+        const leader = nemesis.leader();
+        yield* nemesis.sleep(600);
+        nemesis.repeat(nemesis.others(leader), [leader], 'MsgHeartbeatResp', 3);
+        yield* nemesis.sleep(300);
       }),
     );
     expect(kindsOf(file)).toEqual(['repeat']);
@@ -110,34 +110,34 @@ describe('a slow client', () => {
   const workload: Workload = (client) => (client.number === 1 ? reads(client) : writes(client));
   const slowFirst = { workload, durationMs: 2600, clients: 3 };
 
-  it('reads nothing of its watches until it reads again, and then misses nothing', () => {
+  it('receives no watch events while it does not read, and misses none afterwards', () => {
     const file = passed(
-      troubled(function* (story) {
-        yield* story.sleep(200);
-        story.slowClient(1, true);
-        yield* story.sleep(700);
-        story.slowClient(1, false);
+      scenarioWith(function* (nemesis) {
+        yield* nemesis.sleep(200);
+        nemesis.slowClient(1, true);
+        yield* nemesis.sleep(700);
+        nemesis.slowClient(1, false);
       }, slowFirst),
     );
     expect(kindsOf(file)).toEqual(['slowClient', 'slowClient']);
-    const heard = rows(file, 'watched').map((row) => file.trace.timesNs[row] ?? 0);
+    const received = rows(file, 'watched').map((row) => file.trace.timesNs[row] ?? 0);
     const [from, to] = [timeOf(file, 0), timeOf(file, 1)];
-    expect(heard.some((at) => at < from)).toBe(true);
-    expect(heard.some((at) => at > from && at < to)).toBe(false);
-    expect(heard.some((at) => at >= to)).toBe(true);
+    expect(received.some((at) => at < from)).toBe(true);
+    expect(received.some((at) => at > from && at < to)).toBe(false);
+    expect(received.some((at) => at >= to)).toBe(true);
   });
 
-  it('fills the channel of its member', () => {
-    const scenario = troubled(function* (story) {
-      yield* story.sleep(100);
-      story.slowClient(1, true);
+  it("fills its member's watch channel", () => {
+    const scenario = scenarioWith(function* (nemesis) {
+      yield* nemesis.sleep(100);
+      nemesis.slowClient(1, true);
     }, slowFirst);
     const run = openRun({ scenario, seed: '1' });
     run.runUntil(2_500_000_000);
     const waiting = clusterOf(run).processes.map(({ member }) => {
       const gauges = emptyGauges();
       member?.measure(gauges);
-      return gauges.watchAnswers;
+      return gauges.queuedWatchResponses;
     });
     expect(Math.max(...waiting)).toBe(watchChannelSlots);
   });
@@ -146,15 +146,15 @@ describe('a slow client', () => {
 describe('versions', () => {
   it('change at the next start, for one member, and are replayed', () => {
     const bug = 'local-reads';
-    const scenario = troubled(
-      function* (story) {
-        yield* story.sleep(50);
-        story.version(2, [bug]);
-        story.version(2, [bug]);
-        yield* story.sleep(100);
-        yield* story.bounce(2, 100);
-        yield* story.sleep(300);
-        story.version(2, []);
+    const scenario = scenarioWith(
+      function* (nemesis) {
+        yield* nemesis.sleep(50);
+        nemesis.version(2, [bug]);
+        nemesis.version(2, [bug]);
+        yield* nemesis.sleep(100);
+        yield* nemesis.bounce(2, 100);
+        yield* nemesis.sleep(300);
+        nemesis.version(2, []);
       },
       { clients: 1 },
     );

@@ -3,7 +3,7 @@ import { powerFailure } from '../../scenarios/etcd/power_failure.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { type Run, runScenario } from '../../sim/run/run.ts';
-import { firstRead, lieAbout } from '../recorded_reads.ts';
+import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import { runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { openCluster, type OpenCluster } from './open_cluster.ts';
@@ -21,15 +21,15 @@ function statuses(run: Run): Record<string, string> {
 }
 
 describe('the verdict', () => {
-  it('passes a quiet run, and every check has looked', () => {
+  it('passes a fault-free run, in which every applicable check has run', () => {
     const { cluster, run } = loaded();
     const { verdict } = run.close().info;
     expect(verdict.passed).toBe(true);
     expect(verdict.checks.length).toBeGreaterThanOrEqual(9);
     for (const check of verdict.checks) expect([check.id, check.status]).toEqual([check.id, 'passed']);
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
-    const unseen = Object.entries(cluster.world.invariants.looked).filter(([, times]) => times === 0);
-    // Nobody restarts, and clients only read and write.
+    const unseen = Object.entries(cluster.world.invariants.checkCounts).filter(([, times]) => times === 0);
+    // No member restarts, and clients only read and write.
     expect(unseen.map(([name]) => name)).toEqual([
       'singleChanges',
       'syncedStart',
@@ -37,12 +37,12 @@ describe('the verdict', () => {
       'claimedLeases',
       'resumedWatches',
       'endedWatches',
-      'handedOn',
+      'watchDelivery',
       'ownState',
     ]);
   });
 
-  /** Without telling the atlas. */
+  /** Corrupts a member's log without going through the fault atlas. */
   function damageLog(cluster: Cluster, member: number): void {
     const log = cluster
       .disk(member)
@@ -52,7 +52,7 @@ describe('the verdict', () => {
     cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
   }
 
-  it('members that end apart are told with what each waits for', () => {
+  it('explains what each member waits for if the members diverge', () => {
     const { cluster, run } = loaded();
     damageLog(cluster, 1);
     const { verdict } = run.close().info;
@@ -61,7 +61,7 @@ describe('the verdict', () => {
     expect(verdict.violations[0]?.details.map(({ message }) => message)[0]).toMatch(/^n1 is down: .*\.wal/);
   });
 
-  it('a cluster that makes no progress after healing is red: two of three logs are damaged, and nobody knows', () => {
+  it('fails a cluster that makes no progress because two of three logs are corrupt', () => {
     const { cluster, run } = loaded();
     for (const member of [1, 2]) damageLog(cluster, member);
     expect(statuses(run)).toMatchObject({
@@ -70,17 +70,17 @@ describe('the verdict', () => {
     });
   });
 
-  it('a lie of the history is red, and is told first', () => {
+  it('fails a falsified history, and reports that violation first', () => {
     const { cluster, run } = loaded();
     run.finish();
-    const read = lieAbout(cluster.history.calls.find((call) => firstRead(call) !== undefined));
+    const read = falsifyRead(cluster.history.calls.find((call) => firstRead(call) !== undefined));
     const { verdict } = run.close().info;
     expect(verdict.passed).toBe(false);
     expect(verdict.violations[0]?.operations).toContain(read.id);
     expect(verdict.violations[0]?.message).toContain('never written');
   });
 
-  it('a member that panics is red, and the run goes on to its end', () => {
+  it('fails if a member panics, and the run still completes', () => {
     const { cluster, run } = loaded();
     const [first] = cluster.processes;
     first?.requireMember().onDisk(99_999, null);
@@ -92,7 +92,7 @@ describe('the verdict', () => {
     });
   });
 
-  it('shows the planted bug in terms of a client, in one of a few seeds', () => {
+  it('shows the injected bug as a client-visible violation within a few seeds', () => {
     // The first run replays faults under which a client sees the bug. The others are random.
     const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 7));
     const infos = seeds.map((seed, i) => {
@@ -107,8 +107,8 @@ describe('the verdict', () => {
         .flatMap(({ evidence }) => evidence);
       expect(new Set(marked).size).toBe(marked.length);
     }
-    const told = infos.filter(({ verdict }) => verdict.violations[0]?.id === 'history/linearizability');
-    expect(told.length).toBeGreaterThan(0);
-    expect(told[0]?.verdict.violations[0]?.operations.length).toBeGreaterThan(0);
+    const clientVisible = infos.filter(({ verdict }) => verdict.violations[0]?.id === 'history/linearizability');
+    expect(clientVisible.length).toBeGreaterThan(0);
+    expect(clientVisible[0]?.verdict.violations[0]?.operations.length).toBeGreaterThan(0);
   });
 });

@@ -32,7 +32,7 @@ interface System {
   readonly scenario: Scenario;
   /** How often the victim's periodic timer fired in the last window. */
   ticks(probe: Probe): number;
-  /** How far the victim's time of day is ahead of virtual time. */
+  /** How far the victim's wall clock is ahead of simulated time. */
   wallOffsetMs(probe: Probe): number;
 }
 
@@ -188,8 +188,8 @@ const rows: Readonly<Record<(typeof genericFaults)[number]['kind'], Row>> = {
     expect(probe.advance().ticks).toBeGreaterThan(0);
     expect(probe.count('boot')).toBe(0);
   },
-  cut(probe, nemesis, name) {
-    nemesis.cutOneWay(name, [probe.peer]);
+  partition(probe, nemesis, name) {
+    nemesis.partitionOneWay(name, [probe.peer]);
     expect(probe.advance().latenciesMs).toEqual([]);
     expect(probe.drops('partition')).toBeGreaterThan(0);
   },
@@ -201,13 +201,13 @@ const rows: Readonly<Record<(typeof genericFaults)[number]['kind'], Row>> = {
     expect(probe.advance(200).latenciesMs).toHaveLength(1);
     expect(probe.drops('loss')).toBe(2);
   },
-  mend(probe, nemesis, name) {
+  release(probe, nemesis, name) {
     holdMessages(probe);
     nemesis.release(name, [probe.peer]);
     expect(Math.max(...probe.advance().latenciesMs)).toBeGreaterThan(300);
   },
   heal(probe, nemesis, name) {
-    rows.cut(probe, nemesis, name);
+    rows.partition(probe, nemesis, name);
     nemesis.heal();
     expect(probe.advance().latenciesMs).not.toEqual([]);
   },
@@ -307,7 +307,7 @@ describe.each(Object.entries(systems))('on %s', (_, system) => {
       expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
       rows[kind](probe, probe.nemesis, probe.name);
       expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
-      expect(probe.run.soFar().verdict.violations).toEqual([]);
+      expect(probe.run.infoSoFar().verdict.violations).toEqual([]);
     } finally {
       probe.run.dispose();
     }

@@ -65,12 +65,12 @@ describe('the nemesis of a mixed scenario', () => {
       [4, 5],
     ]);
     nemesis.isolate('app-2');
-    nemesis.cutOneWay('etcd', ['oven', 'c1', 4]);
+    nemesis.partitionOneWay('etcd', ['oven', 'c1', 4]);
     nemesis.deafClient('c1');
     expect(run.faultSchedule).toEqual([
-      { atNs: 0, kind: 'cut', from: [5], to: [1, 2, 3, 4, 6, 7, 8, 9] },
-      { atNs: 0, kind: 'cut', from: [1, 2, 3, 4, 6, 7, 8, 9], to: [5] },
-      { atNs: 0, kind: 'cut', from: [1, 2, 3], to: [6, 7, 10, 4] },
+      { atNs: 0, kind: 'partition', from: [5], to: [1, 2, 3, 4, 6, 7, 8, 9] },
+      { atNs: 0, kind: 'partition', from: [1, 2, 3, 4, 6, 7, 8, 9], to: [5] },
+      { atNs: 0, kind: 'partition', from: [1, 2, 3], to: [6, 7, 10, 4] },
       { atNs: 0, kind: 'deafClient', client: 1, deaf: true },
     ]);
   });
@@ -128,12 +128,12 @@ describe("a service's own fault", () => {
   });
 
   it('is shrunk', () => {
-    expect(shrink(request, { goOn: () => true }).file.info.faultSchedule).toMatchObject([
+    expect(shrink(request, { shouldContinue: () => true }).file.info.faultSchedule).toMatchObject([
       { kind: 'heat', machine: 2, level: 5 },
     ]);
   });
 
-  it('needs a kind of its own', () => {
+  it('must have a unique kind', () => {
     const oven = { ...ovens, faults: [{ ...heat, kind: 'crash' }] };
     expect(() => openRun(requestFor({ machines: { oven } }))).toThrow('that kind is taken');
   });
@@ -150,16 +150,16 @@ describe('the default nemesis', () => {
 
   it("injects generic faults and the services' own", () => {
     expect(kindsWith({})).toEqual(
-      new Set('crash kill restart pause resume cut heal links disk clockDrift clockStep heat'.split(' ')),
+      new Set('crash kill restart pause resume partition heal links disk clockDrift clockStep heat'.split(' ')),
     );
   });
 
-  it('keeps to the given families', () => {
+  it('injects only the given families', () => {
     expect(kindsWith({ faults: ['kill'] })).toEqual(new Set(['kill', 'restart']));
     expect(kindsWith({ faults: [] })).toEqual(new Set());
   });
 
-  it('keeps to the given machines', () => {
+  it('targets only the given machines', () => {
     const faults = faultsWith({ machines: ['app-2'] }).filter(({ kind }) => kind !== 'heal');
     expect(faults).not.toEqual([]);
     for (const each of faults)

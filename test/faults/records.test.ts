@@ -5,7 +5,7 @@ import { genericFaults } from '../../sim/faults/schedule.ts';
 import { root } from '../tidy/sources.ts';
 import { builtInFaults, etcdFaults } from '../../sim/services/etcd/faults/index.ts';
 
-/** As prettier writes it: each column as wide as its widest cell. */
+/** Formats a Markdown table as prettier does, with each column as wide as its widest cell. */
 function tableOf(rows: readonly (readonly [string, string])[]): string {
   const [first, second] = [0, 1].map((column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const line = (a: string, b: string, fill: string): string =>
@@ -14,8 +14,8 @@ function tableOf(rows: readonly (readonly [string, string])[]): string {
   return [head, line('', '', '-'), ...rest].join('');
 }
 
-describe('the records of faults', () => {
-  it('are the table in docs/reference/faults.md (DETCD_UPDATE=1 writes it)', () => {
+describe('the fault types', () => {
+  it('match the table in docs/reference/faults.md (DETCD_UPDATE=1 regenerates it)', () => {
     const path = join(root, 'docs/reference/faults.md');
     const text = readFileSync(path, 'utf8');
     const rows = builtInFaults.all.map(({ kind, does = '' }) => [`\`${kind}\``, does] as const);
@@ -29,7 +29,7 @@ describe('the records of faults', () => {
     else expect(current.exec(text)?.[0]).toBe(table);
   });
 
-  it('have one name each', () => {
+  it('have unique kinds', () => {
     const kinds = [...genericFaults, ...etcdFaults].map(({ kind }) => kind);
     expect(new Set(kinds).size).toBe(kinds.length);
   });

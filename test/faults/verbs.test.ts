@@ -11,7 +11,7 @@ import { withDefaults } from '../../sim/api/pure/scenario.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { Files } from '../../sim/runtimes/callback/files.ts';
-import { loadCalls } from '../../sim/search/shrunk_words.ts';
+import { loadCalls } from '../../sim/search/shrunk_steps.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 const requestFor = (given: Scenario) => ({
@@ -134,7 +134,7 @@ it("a request's kind is its own field, not a nested one", () => {
         machines: { app },
         clients: 1,
         *workload(client) {
-          yield* client.ask(1, { item: { type: 'book' }, op: 'add' });
+          yield* client.request(1, { item: { type: 'book' }, op: 'add' });
         },
       }),
     ),

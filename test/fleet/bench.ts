@@ -1,9 +1,12 @@
-/** `npm run bench:fleet [WORKERS]`: what a batch costs queue and database. Workers are real but for their runs, and share 20 connections, as behind a pooler. */
+/**
+ * `npm run bench:fleet [WORKERS]` measures the queue and database cost per batch. The workers are real but
+ * their runs are stubbed. They share 20 connections, as if behind a pooler.
+ */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { print } from '../../cli/shared/command.ts';
-import type { Unpacked } from '../../cli/fleet/builds.ts';
+import type { UnpackedBuild } from '../../cli/fleet/builds.ts';
 import { Database } from '../../cli/fleet/database.ts';
 import { submit } from '../../cli/fleet/queue.ts';
 import { FleetWorker } from '../../cli/fleet/worker.ts';
@@ -13,10 +16,13 @@ const [workers, measuredMs] = [Number(process.argv[2] ?? 1000), 20_000];
 const postgres = await startPostgres();
 const db = await Database.open({ address: postgres.url, name: 'main', creates: true, connections: 20 });
 const observer = await Database.open({ address: postgres.url, name: 'main', creates: false });
-const figure = async (query: string): Promise<number> =>
+const queryNumber = async (query: string): Promise<number> =>
   (await observer.sql<{ n: number }>(`select (${query})::bigint as n`))[0]?.n ?? 0;
 
-/** A hundred seeds a batch, and so soon that the database is what all wait for. */
+/**
+ * A stub for `swarm`. Its reported times give batches of 100 seeds, and it returns fast enough that the
+ * database is the bottleneck.
+ */
 async function swarm(args: readonly string[]) {
   const [from = 0, length = 0] = args.slice(-2).map((flag) => Number(flag.split('=')[1]));
   await sleep(workers * Math.random());
@@ -46,27 +52,27 @@ try {
   setMaxListeners(0, ending.signal);
   const log = (line: string): unknown => line.endsWith('passed') || print(line);
   const settings = { jobs: 1, untilDone: false, webhook: undefined, shrinkMs: 0, signal: ending.signal, log };
-  const workshop = { unpack: () => Promise.resolve({ swarm } as unknown as Unpacked) };
+  const workspace = { unpack: () => Promise.resolve({ swarm } as unknown as UnpackedBuild) };
   const working = Array.from({ length: workers }, (_, at) =>
-    new FleetWorker(db, workshop, { ...settings, machine: `m${at}` }).work(),
+    new FleetWorker(db, workspace, { ...settings, machine: `m${at}` }).work(),
   );
   await sleep(measuredMs / 2);
   const [before, startMs, waits] = [
-    await figure('select count(*) from fleet.batches'),
+    await queryNumber('select count(*) from fleet.batches'),
     performance.now(),
     [] as number[],
   ];
   while (performance.now() - startMs < measuredMs)
-    waits.push(await sleep(100, await figure('select count(*) from pg_locks where not granted')));
-  const batches = (await figure('select count(*) from fleet.batches')) - before;
+    waits.push(await sleep(100, await queryNumber('select count(*) from pg_locks where not granted')));
+  const batches = (await queryNumber('select count(*) from fleet.batches')) - before;
   print(
     `${workers} workers: ${((performance.now() - startMs) / batches).toFixed(2)} ms a batch (at most 5), ${batches} batches`,
   );
   print(
-    `waiting for a lock: ${(waits.reduce((a, b) => a + b) / waits.length).toFixed(1)} connections on average; deadlocks: ${await figure('select sum(deadlocks) from pg_stat_database')}`,
+    `waiting for a lock: ${(waits.reduce((a, b) => a + b) / waits.length).toFixed(1)} connections on average; deadlocks: ${await queryNumber('select sum(deadlocks) from pg_stat_database')}`,
   );
   print(
-    `${await figure(`select pg_total_relation_size('fleet.results') / count(*) from fleet.results`)} bytes a seed`,
+    `${await queryNumber(`select pg_total_relation_size('fleet.results') / count(*) from fleet.results`)} bytes a seed`,
   );
   ending.abort();
   await Promise.all(working);

@@ -1,4 +1,7 @@
-/** The built command, on a real Postgres and in a folder. DETCD_CHAOS_SECONDS says for how long workers are killed. */
+/**
+ * Tests the built CLI on a real Postgres and on a local folder. DETCD_CHAOS_SECONDS sets how long the chaos
+ * test kills workers.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -28,9 +31,9 @@ import { hasPostgres, password, startPostgres } from './postgres.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
-/** With all that it starts, so that it can be killed like a machine. */
+/** Starts a fleet command in its own process group, so that killing it simulates a machine failure. */
 function started(cwd: string, ...args: string[]) {
-  const env = { ...process.env, DETCD_LOAN_SECONDS: '4', TMPDIR: cwd };
+  const env = { ...process.env, DETCD_LEASE_SECONDS: '4', TMPDIR: cwd };
   const child = spawn(process.execPath, [join(root, 'bin/detcd.mjs'), 'fleet', ...args], {
     cwd,
     env,
@@ -39,8 +42,8 @@ function started(cwd: string, ...args: string[]) {
   const isAlive = (): boolean => child.exitCode === null && child.signalCode === null;
   const kill = async () =>
     void (isAlive() && process.kill(-(child.pid ?? NaN), 'SIGKILL'), await worker.ended);
-  const worker = { said: '', ended: once(child, 'close'), kill, isAlive };
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (worker.said += text));
+  const worker = { output: '', ended: once(child, 'close'), kill, isAlive };
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (worker.output += text));
   onTestFinished(kill);
   return worker;
 }
@@ -51,12 +54,12 @@ const store = (limit: number): string => `import { callback, scenario } from 'de
 const ownPackage = (limit: number): string =>
   project({ 'package.json': '{"name":"mine","version":"1.0.0"}', 'mine.mjs': store(limit) });
 
-it('in a folder it needs no server, and its face only shows', async () => {
+it('works in a folder without a server, and the dashboard is read-only', async () => {
   const folder = ownPackage(7);
   expect(detcdIn(folder, 'fleet', 'status').err).toContain('there is no fleet in');
   expect(detcdIn(folder, 'fleet', 'submit', 'mine.mjs', '--seeds', '10')).toMatchObject({ err: '', code: 0 });
   expect(detcdIn(folder, 'fleet', 'work', '--shrink', '1s').out).toMatch(
-    /failure 1[^]*too high[^]*nothing is left/,
+    /failure 1[^]*too high[^]*no jobs are left/,
   );
   expect(detcdIn(folder, 'fleet', 'report', '--out', 'site')).toMatchObject({
     code: 1,
@@ -64,24 +67,24 @@ it('in a folder it needs no server, and its face only shows', async () => {
   });
   expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain('SAME');
   expect(detcdIn(folder, 'fleet', 'close', '1').out).toBe('failure 1 is closed\n');
-  const face = started(folder, 'report', '--listen', '0', '--allow-host', 'a.example,b.example');
-  const [url] = await vi.waitUntil(() => /http\S+/.exec(face.said), 60_000);
+  const dashboard = started(folder, 'report', '--listen', '0', '--allow-host', 'a.example,b.example');
+  const [url] = await vi.waitUntil(() => /http\S+/.exec(dashboard.output), 60_000);
   expect(Buffer.from(await (await fetch(`${url}failures/1.detcd`)).arrayBuffer())).toEqual(
     readFileSync(join(folder, 'site/failures/1.detcd')),
   );
-  const asked = [
+  const requests = [
     fetch(url),
     fetch(`${url}fleet.json`),
     fetch(`${url}fleet.json`, { method: 'POST' }),
     fetch(`${url}..%2f..%2fpackage.json`),
   ];
-  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 405, 404]);
+  expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([200, 200, 405, 404]);
   const [named] = await once(get(`${url}fleet.json`, { headers: { host: 'b.example' } }), 'response');
   expect(named.resume().statusCode).toBe(200);
   expect(detcdIn(folder, 'fleet', 'status').err).toContain('one command at a time');
 });
 
-describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database', () => {
+describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
   let postgres: Awaited<ReturnType<typeof startPostgres>>;
   beforeAll(async () => void (postgres = await startPostgres()));
   afterAll(() => postgres.end());
@@ -102,13 +105,13 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
   const chaosSeconds = Number(process.env['DETCD_CHAOS_SECONDS'] ?? 20);
 
   it(
-    'whatever dies, each seed has one result: that of a single machine',
+    'records each seed once, with the same result as a local run, despite worker and database crashes',
     { timeout: 300_000 + chaosSeconds * 2000 },
     async () => {
       const folder = project({});
       const { db, submitted, worker } = await fleetOf('chaos', folder);
-      const asked = ['calm-days', 'leader-isolated', '--duration=1s', `--seeds=${3 * chaosSeconds}`];
-      submitted(...asked, '--batch=1s');
+      const requests = ['calm-days', 'leader-isolated', '--duration=1s', `--seeds=${3 * chaosSeconds}`];
+      submitted(...requests, '--batch=1s');
       const [workers, random] = [[worker(), worker(), worker(), worker()], new RandomStream('chaos')];
       const rounds = chaosSeconds / 2.5;
       for (let round = 1; round <= rounds; round++) {
@@ -126,7 +129,7 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
         while (workers.filter(({ isAlive }) => isAlive()).length < 4) workers.push(worker());
       }
       await Promise.all(workers.map(({ ended }) => ended));
-      detcdIn(folder, 'swarm', ...asked, '--no-canary', '--out=alone');
+      detcdIn(folder, 'swarm', ...requests, '--no-canary', '--out=alone');
       const alone = readResults(join(folder, 'alone/results.jsonl')).results.map(
         ({ scenario, seed, digest }) => `${scenario} ${seed} ${digest}`,
       );
@@ -138,16 +141,16 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
         jobs: { waiting: 0, running: 0 },
         campaigns: [{ state: 'done', done: alone.length }],
       });
-      expect(workers.map(({ said }) => said).join()).not.toContain(password);
+      expect(workers.map(({ output }) => output).join()).not.toContain(password);
     },
   );
 
-  it('a failure is told once, with its first bad commit, and is closed by its mend', async () => {
+  it('reports a failure once with its first bad commit, and closes it when it is fixed', async () => {
     const folder = ownPackage(10);
-    const { db, submitted, worker } = await fleetOf('story', folder);
-    const told: unknown[] = [];
+    const { db, submitted, worker } = await fleetOf('bisect', folder);
+    const notifications: unknown[] = [];
     const hook = createServer(
-      (request, response) => void json(request).then((body) => response.end(String(told.push(body)))),
+      (request, response) => void json(request).then((body) => response.end(String(notifications.push(body)))),
     ).listen(0);
     onTestFinished(() => void hook.close());
     const git = (...args: string[]) =>
@@ -175,35 +178,35 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
     await work();
     expect((await reportOf(db)).failures).toMatchObject([{ closedBy: null }]);
     // A revert: the same tarball as the first.
-    commit('mended', 10);
+    commit('fixed', 10);
     await work();
-    expect(told).toMatchObject([{ text: expect.stringMatching(/too high[^]*later.*first bad: \w+ guilty/) }]);
-    expect((await reportOf(db)).failures).toMatchObject([{ closedBy: expect.stringContaining('mended') }]);
+    expect(notifications).toMatchObject([{ text: expect.stringMatching(/too high[^]*later.*first bad: \w+ guilty/) }]);
+    expect((await reportOf(db)).failures).toMatchObject([{ closedBy: expect.stringContaining('fixed') }]);
   });
 
-  it('a build that was changed is not run', async () => {
+  it('does not run a build that was tampered with', async () => {
     const { db, submitted, worker } = await fleetOf('forged', ownPackage(10));
     submitted('mine.mjs', '--seeds=8');
     await db.sql(`update fleet.builds set tarball = tarball || '\\x00'::bytea`);
     await worker().ended;
     expect((await reportOf(db)).campaigns).toMatchObject([
-      { state: 'stopped', done: 0, trouble: expect.stringContaining('it is not run') },
+      { state: 'stopped', done: 0, lastError: expect.stringContaining('it is not run') },
     ]);
   });
 
-  it('while the disk is full nothing is written, and nothing lost', async () => {
+  it('loses no results while the database’s disk is full', async () => {
     const { db, submitted, worker } = await fleetOf('full', ownPackage(10));
     submitted('mine.mjs', '--seeds=4');
     await db.sql(`create function fleet.refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
       create trigger refuse before insert on fleet.results execute function fleet.refuse()`);
     const waiting = worker();
-    await vi.waitUntil(() => waiting.said.includes('Its disk is full'), 60_000);
+    await vi.waitUntil(() => waiting.output.includes('Its disk is full'), 60_000);
     await db.sql('drop function fleet.refuse cascade');
     await waiting.ended;
     expect((await reportOf(db)).campaigns).toMatchObject([{ state: 'done', done: 4 }]);
   });
 
-  it('a sample of mutants gets its score', async () => {
+  it('scores a sample of mutants', async () => {
     const folder = project({});
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
@@ -222,9 +225,9 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
     ]);
   });
 
-  it('new builds come first, then untried seeds, most of them for finders, then mutants; a job ends once', async () => {
+  it('schedules new builds, then untried seeds (favouring failing scenarios), then mutants, and finishes each job once', async () => {
     const { db } = await fleetOf('order', '');
-    const ask = (name: string, more: Partial<Campaign>) =>
+    const submitBuild = (name: string, more: Partial<Campaign>) =>
       submit(db, {
         build: { name, package: name[0] ?? '', sha256: name, tarball: Buffer.alloc(0) },
         scenarios: ['a', 'b'],
@@ -247,13 +250,13 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
         ...(await next(count - 1)),
       ];
     };
-    await ask('m', { seeds: 1, mutants: ['x'] });
-    await ask('p1', { scenarios: ['a'], seeds: 12 });
-    await ask('p2', { scenarios: ['a'], seeds: 4 });
+    await submitBuild('m', { seeds: 1, mutants: ['x'] });
+    await submitBuild('p1', { scenarios: ['a'], seeds: 12 });
+    await submitBuild('p2', { scenarios: ['a'], seeds: 4 });
     expect(new Set(await next(4))).toEqual(new Set(['3a1', '2a1', '2a5', '2a9']));
     expect([await next(1), await take(db)]).toEqual([['1mutants0'], 'done']);
-    await ask('p3', {});
-    await ask('p4', {});
+    await submitBuild('p3', {});
+    await submitBuild('p4', {});
     expect(new Set(await next(2))).toEqual(new Set(['5a13', '5b1']));
     await db.sql(
       `insert into fleet.failures (package, signature, sentence, strand, seed, seeds, last_build) values ('p', '', '', 2, 1, 1, 1)`,
@@ -261,25 +264,25 @@ describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database
     expect((await next(20)).filter((each) => each.startsWith('5a'))).toHaveLength(16);
   });
 
-  it('what the database refuses is a sentence without the password', async () => {
+  it('explains database errors without revealing the password', async () => {
     const { db } = await fleetOf('newer', '');
     await db.sql(
       `update fleet.format set format = 2; create schema detcd_taken; create user guest password '${password}'`,
     );
     const { url } = postgres;
-    for (const [address, name, creates, sentence] of [
+    for (const [address, name, creates, expected] of [
       [url.replace(/\d+\/p/, '1/p'), 'a', true, 'Is a Postgres running there?'],
       [`${url}2`, 'a', true, 'createdb'],
       [url.replace('@', '2@'), 'a', true, 'Check the user and the password'],
       [url.replace('fleet:', 'fleet:1/'), 'a', true, 'percent-encoded'],
       [url.replace('fleet', 'guest'), 'a', true, 'needs CREATE'],
       [url, 'newer', true, 'has format 2'],
-      [url, 'taken', true, "somebody else's"],
+      [url, 'taken', true, 'is not a fleet'],
       [url, 'absent', false, 'has no fleet "absent"'],
     ] as const) {
-      const said = await Database.open({ address, name, creates }).catch(String);
-      expect(said).toContain(sentence);
-      expect(said).not.toContain(password);
+      const output = await Database.open({ address, name, creates }).catch(String);
+      expect(output).toContain(expected);
+      expect(output).not.toContain(password);
     }
   });
 });

@@ -1,4 +1,4 @@
-/** A Postgres of one's own, for a test or a benchmark. */
+/** Starts a throwaway Postgres server for a test or a benchmark. */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ export async function startPostgres() {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-postgres-'));
   chmodSync(cwd, 0o777);
   writeFileSync(join(cwd, 'password'), password);
-  // It refuses to run as root.
+  // Postgres refuses to run as root.
   const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
   const run = (name: string, ...args: string[]) =>
     execFileSync(join(programs ?? '', name), ['-D', 'data', ...args], { cwd, ...user, timeout: 90_000 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { create } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
-import { Workshop } from '../../cli/fleet/builds.ts';
+import { BuildWorkspace } from '../../cli/fleet/builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { write } from '../package/installed.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -15,9 +15,9 @@ const withContent = (paths: string, content: string) =>
   Object.fromEntries(paths.split(/\s+/).map((path) => [path, content]));
 
 function pack(ref: string, include: string[] = []) {
-  const workshop = new Workshop();
-  onTestFinished(() => workshop.close());
-  return workshop.pack(ref, include);
+  const workspace = new BuildWorkspace();
+  onTestFinished(() => workspace.close());
+  return workspace.pack(ref, include);
 }
 
 /** Unlike `npm pack`, this omits nothing. */

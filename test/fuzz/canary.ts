@@ -1,11 +1,12 @@
 /**
- * The canary: an honest client beside the attacks, in a thread of its own. Every 100 ms it puts a key, waits until its watches on all members have
- * told of that, and reads it, each time through the next member. Whoever attacks, it must be answered in time.
+ * A well-behaved client that runs in its own thread during the attacks. Every 100 ms it puts a key, waits for
+ * the event on all members' watches and reads the key back, rotating through the members. It must always get
+ * timely responses.
  *
- * A machine that is busy with other things makes everybody wait, and that is nobody's fault. So what is judged is the time that a call took, less
- * the pauses of this thread and the time that members stood ready to run without a processor (/proc/PID/schedstat, where there is one).
+ * To avoid false positives on a busy machine, each latency excludes this thread's own pauses and the time
+ * that members waited for a CPU (/proc/PID/schedstat, if available).
  *
- * What the watches told last of each key is what a member must hold when it is started again, whoever else wrote or deleted it.
+ * After a restart, every member must hold the last value that the watches reported for each key.
  */
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -30,17 +31,17 @@ export interface CanaryMember {
   readonly pid: number;
 }
 
-export interface CanaryCage {
+export interface CanaryOptions {
   readonly members: readonly CanaryMember[];
-  /** Of its keys, and the first key behind them. */
+  /** The canary's keys are in the range [prefix, rangeEnd). */
   readonly prefix: string;
-  readonly behind: string;
+  readonly rangeEnd: string;
 }
 
-/** What it tells; times are those of Date.now(). */
-export type CanaryNews =
+/** A message from the canary thread. Timestamps come from Date.now(). */
+export type CanaryEvent =
   | { readonly kind: 'ready' }
-  /** Answered late, or not at all: `ms` of it nobody but the member can explain. */
+  /** A slow or missing response. `ms` is the part of the delay that machine load does not explain. */
   | {
       readonly kind: 'late';
       readonly what: string;
@@ -49,13 +50,13 @@ export type CanaryNews =
       readonly machineMs: number;
       readonly fromMs: number;
     }
-  /** For some seconds nothing but errors, of members that answer or of those that do not. */
+  /** Only errors for several seconds: rejections ('refused') or timeouts ('silence'). */
   | {
       readonly kind: 'refused' | 'silence';
       readonly text: string;
       readonly fromMs: number;
     }
-  /** All that was begun then has been answered. */
+  /** The put and get that started at `fromMs` succeeded. */
   | { readonly kind: 'alive'; readonly fromMs: number }
   | {
       readonly kind: 'end';
@@ -67,16 +68,16 @@ export type CanaryNews =
 
 const periodMs = 100;
 const keys = 200;
-/** Longer than a member takes to give up on a request by itself. */
+/** Longer than the member's own request timeout. */
 const callMsMax = 15_000;
-/** Shorter ones are not worth a word. */
+/** Shorter delays are not reported. */
 const lateMs = 500;
 const refusedMsMax = 8000;
 const beatMs = 10;
 
-const { members, prefix, behind } = workerData as CanaryCage;
+const { members, prefix, rangeEnd } = workerData as CanaryOptions;
 
-/** Time that went by while this thread, or a member, could not run. */
+/** Measures the time during which this thread or a member could not run. */
 class MachinePauses {
   private ownMs = 0;
   private readonly waited = new Map<number, number>();
@@ -92,7 +93,7 @@ class MachinePauses {
   }
 
   soFarMs(): number {
-    // Of a process that has ended nothing more is told.
+    // Keep the last value for a process that has exited.
     for (const { pid } of members) this.waited.set(pid, waitedMs(pid) || (this.waited.get(pid) ?? 0));
     return [...this.waited.values()].reduce((sum, ms) => sum + ms, this.ownMs);
   }
@@ -110,16 +111,16 @@ function waitedMs(pid: number): number {
   }
 }
 
-function tell(news: CanaryNews): void {
+function report(event: CanaryEvent): void {
   // oxlint-disable-next-line unicorn/require-post-message-target-origin
-  parentPort?.postMessage(news);
+  parentPort?.postMessage(event);
 }
 
 class CanaryLink {
   readonly member: CanaryMember;
   private readonly client: Client;
   private stream: ClientDuplexStream<WatchRequest, WatchResponse> | null = null;
-  /** What the watch told last, by key. */
+  /** The latest value that the watch reported for each key. */
   readonly last = new Map<string, string>();
   private readonly waiting = new Map<string, () => void>();
 
@@ -139,15 +140,15 @@ class CanaryLink {
         responseDeserialize,
         body,
         { deadline },
-        (error, answer) => {
-          if (error === null && answer !== undefined) resolve(answer);
-          else reject(error ?? new Error('no answer'));
+        (error, response) => {
+          if (error === null && response !== undefined) resolve(response);
+          else reject(error ?? new Error('no response'));
         },
       );
     });
   }
 
-  /** Resolves when the watch is there. */
+  /** Resolves when the watch has been created. */
   watch(): Promise<void> {
     const { path, requestSerialize, responseDeserialize } = methodOf(watchRpc, 'bothStream');
     const stream = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
@@ -158,7 +159,7 @@ class CanaryLink {
         this.onEvent(toText(kv.key), type === 'PUT' ? toText(kv.value) : null);
     });
     const created = new Promise<void>((resolve) => stream.once('data', () => resolve()));
-    const [key, range_end] = [fromText(prefix), fromText(behind)];
+    const [key, range_end] = [fromText(prefix), fromText(rangeEnd)];
     stream.write({ kind: 'create', create: { key, range_end } } as unknown as WatchRequest);
     return created;
   }
@@ -169,12 +170,12 @@ class CanaryLink {
     this.waiting.get(`${key}=${value}`)?.();
   }
 
-  /** Resolves when the watch tells of it, at the latest when nobody would wait any longer. */
-  async hears(key: string, value: string): Promise<void> {
+  /** Resolves when the watch reports this value, or after `callMsMax`. */
+  async awaitEvent(key: string, value: string): Promise<void> {
     const event = `${key}=${value}`;
-    const heard = new Promise<void>((resolve) => this.waiting.set(event, resolve));
+    const observed = new Promise<void>((resolve) => this.waiting.set(event, resolve));
     const given = new AbortController();
-    await Promise.race([heard, pause(callMsMax, null, { signal: given.signal }).catch(() => null)]);
+    await Promise.race([observed, pause(callMsMax, null, { signal: given.signal }).catch(() => null)]);
     given.abort();
     this.waiting.delete(event);
   }
@@ -187,58 +188,58 @@ class CanaryLink {
 
 const pauses = new MachinePauses();
 const links = members.map((member) => new CanaryLink(member));
-/** Since when nothing but errors came, and what the machine had taken by then. */
-let trouble: { readonly fromMs: number; readonly machineMs: number } | null = null;
+/** The start of the current streak of errors, and the machine's pause total at that time. */
+let errorStreak: { readonly fromMs: number; readonly machineMs: number } | null = null;
 let slowestMs = 0;
 let calls = 0;
 const ending = new AbortController();
 
-/** Codes of gRPC that say that nobody answered. */
+/** The gRPC codes that mean that the member did not respond. */
 const silence: ReadonlySet<number> = new Set([
   status.DEADLINE_EXCEEDED,
   status.UNAVAILABLE,
   status.CANCELLED,
 ]);
 
-/** Waits for an answer of any kind. False: it was an error. */
-async function judged(what: string, { member }: CanaryLink, work: Promise<unknown>): Promise<boolean> {
+/** Times a call and reports slowness or persistent errors. Returns false if the call failed. */
+async function timeCall(what: string, { member }: CanaryLink, work: Promise<unknown>): Promise<boolean> {
   const [fromMs, begun, machineBefore] = [Date.now(), performance.now(), pauses.soFarMs()];
   const failure = await work.then(
     () => null,
     (error: ServiceError) => error,
   );
   const tookMs = performance.now() - begun;
-  // Several may have waited at the same time, but not for all of it.
+  // Pauses of several processes can overlap, so excuse at most 90% of the latency.
   const machineMs = Math.round(Math.min(0.9 * tookMs, pauses.soFarMs() - machineBefore));
   const ms = Math.round(tookMs) - machineMs;
   slowestMs = Math.max(slowestMs, ms);
   calls++;
-  if (ms > lateMs) tell({ kind: 'late', what, member: member.name, ms, machineMs, fromMs });
-  if (failure === null) trouble = null;
+  if (ms > lateMs) report({ kind: 'late', what, member: member.name, ms, machineMs, fromMs });
+  if (failure === null) errorStreak = null;
   else {
-    trouble ??= { fromMs, machineMs: machineBefore };
-    const isAnswer = failure.code !== undefined && !silence.has(failure.code);
-    const troubledMs = Date.now() - trouble.fromMs;
-    if (troubledMs > refusedMsMax) {
-      // Members that can't run half of the time elect one leader after the other.
-      const isStarved = pauses.soFarMs() - trouble.machineMs > troubledMs / 2;
+    errorStreak ??= { fromMs, machineMs: machineBefore };
+    const isRejection = failure.code !== undefined && !silence.has(failure.code);
+    const streakMs = Date.now() - errorStreak.fromMs;
+    if (streakMs > refusedMsMax) {
+      // Members that are starved of CPU half the time keep electing new leaders.
+      const isStarved = pauses.soFarMs() - errorStreak.machineMs > streakMs / 2;
       const text = `${what} at ${member.name}: ${failure.message}${isStarved ? ' (the machine is too busy)' : ''}`;
-      tell({ kind: isAnswer || isStarved ? 'refused' : 'silence', text, fromMs: trouble.fromMs });
-      trouble = null;
+      report({ kind: isRejection || isStarved ? 'refused' : 'silence', text, fromMs: errorStreak.fromMs });
+      errorStreak = null;
     }
   }
   return failure === null;
 }
 
 async function put(link: CanaryLink, key: string, value: string): Promise<boolean> {
-  const heard = links.map((each) => [each, each.hears(key, value)] as const);
-  const isWritten = await judged(
+  const observed = links.map((each) => [each, each.awaitEvent(key, value)] as const);
+  const isWritten = await timeCall(
     'put',
     link,
     link.call('put', { key: fromText(key), value: fromText(value) }),
   );
-  if (isWritten) await Promise.all(heard.map(([each, event]) => judged('watch', each, event)));
-  // An alarm may have been raised: whoever may raise it may end it.
+  if (isWritten) await Promise.all(observed.map(([each, event]) => timeCall('watch', each, event)));
+  // An attack may have raised an alarm, which is a valid request. Disarm it.
   else await endAlarms(link).catch(() => undefined);
   return isWritten;
 }
@@ -249,35 +250,35 @@ async function endAlarms(link: CanaryLink): Promise<void> {
     await link.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
 }
 
-async function sing(): Promise<void> {
+async function runLoop(): Promise<void> {
   for (let count = 0; !ending.signal.aborted; count++) {
     const link = links[count % links.length] as CanaryLink;
     const key = `${prefix}${count % keys}`;
     const [fromMs, begun] = [Date.now(), performance.now()];
     const isPut = await put(link, key, String(count));
-    const isRead = await judged('get', link, link.call('range', { key: fromText(key) }));
-    if (isPut && isRead) tell({ kind: 'alive', fromMs });
+    const isRead = await timeCall('get', link, link.call('range', { key: fromText(key) }));
+    if (isPut && isRead) report({ kind: 'alive', fromMs });
     await pause(Math.max(0, periodMs - (performance.now() - begun)));
   }
 }
 
-/** At one revision all members must give the same hash, as soon as the same compaction is done everywhere. */
+/** Polls until all members report the same hash, which requires the same revision and compaction. */
 async function hashes(): Promise<readonly string[]> {
   for (let tries = 0; ; tries++) {
-    const told = await Promise.all(
+    const reported = await Promise.all(
       links.map(async (link) => {
         const { hash, compact_revision, header } = await link.call('hash_kv', { revision: 0 });
         return `revision ${header?.revision}, compacted ${compact_revision}: ${hash}`;
       }),
     );
-    if (new Set(told).size === 1 || tries === 50) return told;
+    if (new Set(reported).size === 1 || tries === 50) return reported;
     await pause(200);
   }
 }
 
-async function finish(singing: Promise<void>): Promise<void> {
+async function finish(loop: Promise<void>): Promise<void> {
   ending.abort();
-  await singing;
+  await loop;
   for (
     let tries = 0;
     tries < 20 && !(await put(links[0] as CanaryLink, `${prefix}end`, String(tries)));
@@ -285,7 +286,7 @@ async function finish(singing: Promise<void>): Promise<void> {
   )
     await pause(periodMs);
   const last = [...(links[0] as CanaryLink).last];
-  tell({
+  report({
     kind: 'end',
     last,
     hashes: await hashes().catch((error: Error) => [error.message]),
@@ -298,6 +299,6 @@ async function finish(singing: Promise<void>): Promise<void> {
 }
 
 await Promise.all(links.map((link) => link.watch()));
-tell({ kind: 'ready' });
-const singing = sing();
-parentPort?.once('message', () => void finish(singing));
+report({ kind: 'ready' });
+const loop = runLoop();
+parentPort?.once('message', () => void finish(loop));

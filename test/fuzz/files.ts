@@ -1,10 +1,12 @@
 /**
- * The readers of files, which strangers send: traces, histories in each format, results of swarms, members' logs and databases. Each input is a file, the
- * end of its name says what it claims to be, and every command that reads such files must say what it thinks of it:
+ * Fuzzes the readers of untrusted files: traces, histories, swarm results, WALs and databases. A file's
+ * extension selects the commands that read it. Each command must:
  *
- *     with one of the documented exit codes and no stack, without a control character of the file's, in time, and in bounded memory
+ * - exit with a documented code and no stack trace,
+ * - print no control character from the file, and
+ * - stay within the time and memory limits.
  *
- * Checksums are made right again after most changes: without that, nearly all inputs end at the first one.
+ * Most mutations recompute checksums. Otherwise nearly every input would fail at the first one.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -23,18 +25,18 @@ import type { ReadResult } from './reader.ts';
 
 const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 
-/** Of the processor, not of the clock. */
-const processorMsMax = 10_000;
+/** CPU time, not wall time. */
+const cpuMsMax = 10_000;
 const residentBytesMax = 1.5 * 2 ** 30;
-/** After so many files a reader ends, so that its memory says something of a file. */
+/** The reader process restarts after this many files, so that its memory use reflects recent inputs. */
 const filesPerReader = 200;
 const exitCodes: ReadonlySet<number> = new Set([0, 1, 2, 3]);
 
-/** Whatever a terminal would obey, or that turns the text around. Ends of lines may stand, and nothing is in color here. */
+/** Terminal control characters and bidi overrides. Line endings are allowed, and colour is off. */
 // oxlint-disable-next-line no-control-regex
 const control = /\r(?!\n)|[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u200e\u200f\u202a-\u202e\u2066-\u2069]/;
 
-/** Files that a build of this program, or others, wrote. */
+/** Valid sample files, generated with the built program. */
 export class Samples {
   readonly folder = scratchDirectory();
   private readonly files = new Map<string, Buffer>();
@@ -63,7 +65,7 @@ export class Samples {
     return this.files.get(kind) as Buffer;
   }
 
-  /** The whole member, with this file in place of its own. */
+  /** Copies the sample data directory and replaces its WAL or database with `path`. */
   memberWith(kind: 'wal' | 'db', path: string): string {
     const directory = join(this.folder, 'member');
     rmSync(directory, { recursive: true, force: true });
@@ -80,7 +82,7 @@ export class Samples {
 
 interface Reader {
   readonly mutate: (sample: Buffer, random: RandomStream) => Buffer;
-  /** Command lines; `out` is a folder for what they write. */
+  /** Returns the command lines to run. `out` is a directory for their output. */
   readonly commands: (path: string, out: string, samples: Samples) => readonly (readonly string[])[];
 }
 
@@ -139,7 +141,10 @@ export const readers = {
   },
 } as const satisfies Readonly<Record<string, Reader>>;
 
-/** A member that goes on alone, where nobody finds it. It takes a process of its own, so few files are tried so: by their length. */
+/**
+ * Also starts a standalone server on the directory. That needs its own process, so only one file in ten is
+ * tried, chosen by size.
+ */
 function servedAlone(path: string, directory: string): readonly (readonly string[])[] {
   if (statSync(path).size % 10 !== 0) return [];
   const anywhere = 'http://127.0.0.1:0';
@@ -153,7 +158,7 @@ function servedAlone(path: string, directory: string): readonly (readonly string
   return [['serve', ...flags]];
 }
 
-/** A member serves until it is told to stop, and so has a process of its own. */
+/** Runs `detcd serve` in its own process until it is ready, then stops it. */
 async function serveUntilReady(flags: readonly string[]): Promise<ReadResult> {
   const member = new ServeProcess(flags);
   await member.isReady().catch(() => undefined);
@@ -172,9 +177,9 @@ export function anyFile(
   return { kind, bytes: readers[kind].mutate(samples.of(kind), random) };
 }
 
-// --- changes that leave a file's checksums right
+// --- Mutations that keep checksums valid
 
-/** One or two lines, of JSON if they were. */
+/** Mutates one or two lines, structurally if they are JSON. */
 function mutatedLines(sample: Buffer, random: RandomStream): Buffer {
   if (random.chance(1, 5)) return mutateBytes(sample, random);
   const lines = sample.toString().split('\n');
@@ -192,7 +197,10 @@ function mutatedLines(sample: Buffer, random: RandomStream): Buffer {
 
 const traceHeadBytes = 12;
 
-/** One section of a trace (sim/trace/codec.ts): its length, bytes and checksum. The first is JSON. */
+/**
+ * Mutates one section of a trace (sim/trace/codec.ts) and recomputes its length and checksum. The first
+ * section is JSON.
+ */
 function mutatedTrace(sample: Buffer, random: RandomStream): Buffer {
   const plain = gunzipSync(sample);
   if (random.chance(1, 5)) return mutateBytes(random.chance(1, 2) ? sample : plain, random);
@@ -218,7 +226,7 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
-/** One record of a log, with the chain of checksums behind it. */
+/** Mutates one WAL record and recomputes the CRC chain. */
 function mutatedLog(sample: Buffer, random: RandomStream): Buffer {
   if (random.chance(1, 4)) return mutateBytes(sample, random);
   const reader = new SegmentReader(sample, 0);
@@ -236,23 +244,23 @@ function mutatedLog(sample: Buffer, random: RandomStream): Buffer {
 
 const pageBytes = 4096;
 
-/** One page of a database, sealed again if it was. */
+/** Mutates one database page and recomputes its checksum if it had one. */
 function mutatedDatabase(sample: Buffer, random: RandomStream): Buffer {
   if (random.chance(1, 5)) return mutateBytes(sample, random);
   const out = Buffer.from(sample);
   const start = pageBytes * random.below(Math.floor(out.length / pageBytes));
   const page = out.subarray(start, start + pageBytes);
   const wasSealed = isSealed(page);
-  // Most of a page is empty: what is at its beginning tells more.
+  // Most of a page is empty, so favour its start.
   const used = random.pick([64, 400, pageBytes - sealBytes]);
   mutateBytes(page.subarray(0, used), random).copy(page, 0, 0, used);
   if (wasSealed) seal(page, pageBytes - sealBytes);
   return out;
 }
 
-// --- the process that reads
+// --- The reader process
 
-/** Reads in a process of its own, which is another one after it broke. */
+/** Runs commands in a child process and replaces the process after a crash. */
 export class ReaderProcess {
   private child: ChildProcess | null = null;
   private readCount = 0;
@@ -262,8 +270,11 @@ export class ReaderProcess {
     this.samples = samples;
   }
 
-  /** What is wrong with how a command reads this file, which one follows from its length, or how any does; null: nothing. */
-  async judge(kind: FileKind, bytes: Buffer, which: 'one' | 'all'): Promise<string | null> {
+  /**
+   * Runs all commands for the file, or one chosen by its length. Returns a description of the first problem,
+   * or null.
+   */
+  async check(kind: FileKind, bytes: Buffer, which: 'one' | 'all'): Promise<string | null> {
     const path = join(this.samples.folder, `input.${kind}`);
     const out = join(this.samples.folder, 'out');
     writeFileSync(path, bytes);
@@ -272,9 +283,9 @@ export class ReaderProcess {
     const commands = reader.commands(path, out, this.samples);
     const one = bytes.length % commands.length;
     for (const args of which === 'all' ? commands : commands.slice(one, one + 1)) {
-      const wrong = wrongWith(await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)));
-      if (wrong !== null)
-        return `detcd ${args.join(' ').replaceAll(`${this.samples.folder}/`, '')}: ${wrong}`;
+      const problem = findProblem(await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)));
+      if (problem !== null)
+        return `detcd ${args.join(' ').replaceAll(`${this.samples.folder}/`, '')}: ${problem}`;
     }
     return null;
   }
@@ -286,26 +297,26 @@ export class ReaderProcess {
     });
     const { child } = this;
     const { pid = 0 } = child;
-    const begunMs = processorMs(pid);
+    const begunMs = cpuMs(pid);
     return new Promise((resolve) => {
-      let said = '';
-      const hear = (piece: Buffer): void => void (said = (said + piece.toString()).slice(-3000));
+      let stderr = '';
+      const onStderr = (piece: Buffer): void => void (stderr = (stderr + piece.toString()).slice(-3000));
       const finish = (result: ReadResult | string): void => {
         clearInterval(watch);
         child.removeAllListeners();
-        child.stderr?.off('data', hear);
+        child.stderr?.off('data', onStderr);
         if (typeof result === 'string') this.end();
         resolve(result);
       };
       const watch = setInterval(() => {
-        if (processorMs(pid) - begunMs > processorMsMax)
-          finish(args[0] === 'replay' ? noResult : `took more than ${processorMsMax} ms`);
+        if (cpuMs(pid) - begunMs > cpuMsMax)
+          finish(args[0] === 'replay' ? noResult : `took more than ${cpuMsMax} ms`);
         else if (residentBytes(pid) > residentBytesMax)
           finish(`took ${Math.round(residentBytes(pid) / 1e6)} MB of memory`);
       }, 50);
-      child.stderr?.on('data', hear);
+      child.stderr?.on('data', onStderr);
       child.once('message', (result) => finish(result as ReadResult));
-      child.once('exit', (code, signal) => finish(`the process ended (${code ?? signal}): ${said}`));
+      child.once('exit', (code, signal) => finish(`the process ended (${code ?? signal}): ${stderr}`));
       child.send(args);
     });
   }
@@ -316,10 +327,10 @@ export class ReaderProcess {
   }
 }
 
-/** A run may be long, and whoever replays it wants that: given up without a word. */
+/** A valid trace may take long to replay, so a replay timeout counts as a pass. */
 const noResult: ReadResult = { code: 0, thrown: null, output: '' };
 
-function wrongWith(result: ReadResult | string): string | null {
+function findProblem(result: ReadResult | string): string | null {
   if (typeof result === 'string') return result;
   const { code, thrown, output } = result;
   if (thrown !== null) return thrown.slice(0, 2000);
@@ -328,11 +339,11 @@ function wrongWith(result: ReadResult | string): string | null {
   if (stack !== null) return `a stack: ${stack[0]}`;
   const raw = control.exec(output);
   if (raw === null) return null;
-  return `a control character as it is: ${JSON.stringify(output.slice(Math.max(0, raw.index - 60), raw.index + 20))}`;
+  return `an unescaped control character: ${JSON.stringify(output.slice(Math.max(0, raw.index - 60), raw.index + 20))}`;
 }
 
-/** Of the main thread. 0 where there is no /proc. */
-function processorMs(pid: number): number {
+/** The main thread's CPU time, or 0 without /proc. */
+function cpuMs(pid: number): number {
   return Number(procText(pid, 'schedstat').split(' ')[0]) / 1e6;
 }
 

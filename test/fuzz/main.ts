@@ -1,11 +1,13 @@
 /**
- * `npm run fuzz`: attacks members of the built program, and its readers of files, with inputs that are made from a seed.
+ * `npm run fuzz` attacks the built program's servers and file readers with inputs generated from a seed.
  *
- *     corpus     what once failed (test/fuzz/corpus), all of it
- *     round      a cluster, or a reader's process; each door has its part of the time; then what can only be judged afterwards
- *     failure    its suspects are tried one after the other on a new cluster; the one that does it is written to runs/fuzz, and the rounds go on
+ * 1. It replays the corpus of past failures (test/fuzz/corpus).
+ * 2. Each round starts a cluster or a reader process, splits the time between entry points and ends with
+ *    final checks.
+ * 3. After a failure, it retries the suspect inputs one by one on a new cluster and saves the culprit to
+ *    runs/fuzz.
  *
- * Number N of a seed is the same input whenever it is made: `--seed 7 --number N` tries that one alone.
+ * Inputs are deterministic: `--seed 7 --number N` runs only input N of that seed.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
@@ -14,98 +16,98 @@ import { parseArgs } from 'node:util';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { killed, survives } from '../serve/server/chaos.ts';
-import { type ClusterIds, type Door, doors } from './doors.ts';
+import { type ClusterIds, type EntryPoint, entryPoints } from './entry_points.ts';
 import { anyFile, type FileKind, ReaderProcess, readers, Samples } from './files.ts';
 import { type Attack, type Failure, Target } from './target.ts';
 
-const usage = `usage: npm run fuzz [-- DOORS... | FILES...] [--time T] [--seed N] [--number N] [--members N]
+const usage = `usage: npm run fuzz [-- TARGETS... | FILES...] [--time T] [--seed N] [--number N] [--members N]
 
-Attacks members of the built program and looks whether an honest client is answered in time, memory stays, and nothing is lost.
-DOORS: ${Object.keys(doors).join(', ')}, files (default: all of these); kill (kill -9 on three members under load).
-FILES are inputs that an earlier run wrote: they are tried again, one after the other.
+Attacks members of the built program and checks that a normal client gets timely responses, memory is bounded and no data is lost.
+TARGETS: ${Object.keys(entryPoints).join(', ')}, files (default: all of these); kill (kill -9 on three members under load).
+FILES are inputs that an earlier run wrote: they are replayed in order.
 
-  --time T     such as 90s or 10m, all doors together (default 60s)
-  --seed N     which inputs (default: by the clock)
-  --number N   only the one with this number
+  --time T     such as 90s or 10m, for all targets together (default 60s)
+  --seed N     the random seed (default: from the clock)
+  --number N   run only the input with this number
   --members N  members of the cluster (default 1, and 3 for peers)
 
-exit codes: 0 nothing found, 1 a failure, or a round that could not be judged, 2 a mistake on the command line`;
+exit codes: 0 nothing found, 1 a failure, or an inconclusive round, 2 a usage error`;
 
-type DoorName = keyof typeof doors;
-const doorNames = Object.keys(doors) as readonly DoorName[];
+type EntryPointName = keyof typeof entryPoints;
+const entryPointNames = Object.keys(entryPoints) as readonly EntryPointName[];
 const corpus = fileURLToPath(new URL('test/fuzz/corpus/', packageRoot));
 const found = 'runs/fuzz';
-/** Connections at a time. */
+/** The number of concurrent connections. */
 const width = 16;
-/** When something has failed: how many are looked at. */
+/** The number of suspect inputs to retry after a failure. */
 const suspectsMax = 64;
-/** A cluster is judged at least this often. */
+/** The final checks run at least this often. */
 const roundMsMax = 5 * 60 * 1000;
 
-interface Choice {
-  /** Null: as each door has it. */
+interface FuzzOptions {
+  /** Null uses each entry point's default. */
   readonly members: number | null;
   readonly seed: string;
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Rounds that nobody could judge: the machine had no time for their members. */
-let unjudged = 0;
+/** The number of rounds that were inconclusive, usually because the machine was too busy. */
+let inconclusiveRounds = 0;
 
-/** A failure is told once: numbers aside, the next one with the same words is the same. */
-const told = new Set<string>();
+/** The failures reported so far. Messages that differ only in numbers count as the same failure. */
+const reported = new Set<string>();
 
 function isNew(what: string): boolean {
-  const words = what.replace(/\d+/g, '').slice(0, 400);
-  const isFirst = !told.has(words);
-  told.add(words);
+  const known = what.replace(/\d+/g, '').slice(0, 400);
+  const isFirst = !reported.has(known);
+  reported.add(known);
   return isFirst;
 }
 
-function keep(door: string, seed: string, number: number, ending: string, bytes: Buffer): void {
+function keep(entryPoint: string, seed: string, number: number, ending: string, bytes: Buffer): void {
   mkdirSync(found, { recursive: true });
   const path = join(found, `${seed}-${number}.${ending}`);
   writeFileSync(path, bytes);
-  say(
-    `  ${path}    again: npm run fuzz -- ${path}    or: npm run fuzz -- ${door} --seed ${seed} --number ${number}`,
+  print(
+    `  ${path}    reproduce: npm run fuzz -- ${path}    or: npm run fuzz -- ${entryPoint} --seed ${seed} --number ${number}`,
   );
 }
 
 // --- members
 
-function attackOf(door: DoorName, seed: string, number: number, target: Target): Attack {
-  const { port, waitMsMax, input }: Door = doors[door];
-  const bytes = input(new RandomStream(`${seed}/${door}/${number}`), target.ids);
-  return { door, number, port, waitMsMax, bytes };
+function attackOf(entryPoint: EntryPointName, seed: string, number: number, target: Target): Attack {
+  const { port, waitMsMax, input }: EntryPoint = entryPoints[entryPoint];
+  const bytes = input(new RandomStream(`${seed}/${entryPoint}/${number}`), target.ids);
+  return { entryPoint, number, port, waitMsMax, bytes };
 }
 
-function membersFor(names: readonly DoorName[], { members }: Pick<Choice, 'members'>): number {
-  return members ?? Math.max(1, ...names.map((name) => doors[name].members));
+function membersFor(names: readonly EntryPointName[], { members }: Pick<FuzzOptions, 'members'>): number {
+  return members ?? Math.max(1, ...names.map((name) => entryPoints[name].members));
 }
 
 const endingOf = (path: string): string => extname(path).slice(1);
 
-/** A file of an input says by its ending for which door it is. */
-function doorNamed(path: string): DoorName {
-  const door = endingOf(path);
-  if (Object.hasOwn(doors, door)) return door as DoorName;
-  throw new TypeError(`${path}: expected a door or an input's file, such as 7-123.frames`);
+/** An input file's extension names its entry point. */
+function entryPointOf(path: string): EntryPointName {
+  const entryPoint = endingOf(path);
+  if (Object.hasOwn(entryPoints, entryPoint)) return entryPoint as EntryPointName;
+  throw new TypeError(`${path}: expected an entry point or an input file, such as 7-123.frames`);
 }
 
-/** An input for members' addresses is made to speak of these members. */
+/** Loads a saved input, rewriting its peer headers for the current cluster. */
 function attackIn(path: string, { cluster, members }: ClusterIds): Attack {
-  const door = doorNamed(path);
-  const { port, waitMsMax }: Door = doors[door];
+  const entryPoint = entryPointOf(path);
+  const { port, waitMsMax }: EntryPoint = entryPoints[entryPoint];
   const text = readFileSync(path, 'latin1')
     .replace(/(X-Etcd-Cluster-ID): [0-9a-f]+/, `$1: ${cluster}`)
     .replace(/(X-Raft-To): [0-9a-f]+/, `$1: ${members[0]}`);
-  return { door, number: 0, port, waitMsMax, bytes: Buffer.from(text, 'latin1') };
+  return { entryPoint, number: 0, port, waitMsMax, bytes: Buffer.from(text, 'latin1') };
 }
 
-/** Tries these at once, as many as the width allows; `next` gives null at the end. */
+/** Sends attacks concurrently until `next` returns null. Returns how many were sent. */
 async function attackAll(target: Target, next: () => Attack | null): Promise<number> {
   let count = 0;
   const one = async (): Promise<void> => {
@@ -118,44 +120,44 @@ async function attackAll(target: Target, next: () => Attack | null): Promise<num
   return count;
 }
 
-/** One cluster; `begun` are the numbers that each door has come to. */
+/** Attacks one cluster. `begun` holds the last input number of each entry point. */
 async function round(
-  names: readonly DoorName[],
-  choice: Choice,
+  names: readonly EntryPointName[],
+  choice: FuzzOptions,
   begun: Record<string, number>,
   ms: number,
 ): Promise<void> {
   const { seed } = choice;
   const target = await Target.begin(membersFor(names, choice));
-  for (const door of names) {
+  for (const entryPoint of names) {
     if (target.isBroken) break;
     const untilMs = Date.now() + ms / names.length;
     const count = await attackAll(target, () => {
       if (Date.now() > untilMs) return null;
-      const number = (begun[door] = (begun[door] ?? 0) + 1);
-      return attackOf(door, seed, number, target);
+      const number = (begun[entryPoint] = (begun[entryPoint] ?? 0) + 1);
+      return attackOf(entryPoint, seed, number, target);
     });
-    say(`${door.padEnd(9)} ${String(count).padStart(7)} inputs, up to number ${begun[door]}`);
+    print(`${entryPoint.padEnd(9)} ${String(count).padStart(7)} inputs, up to number ${begun[entryPoint]}`);
   }
-  say(`          ${await target.end()}`);
-  if (target.spent !== null && target.failures.length === 0) unjudged++;
+  print(`          ${await target.end()}`);
+  if (target.spent !== null && target.failures.length === 0) inconclusiveRounds++;
   for (const failure of target.failures) if (isNew(failure.what)) await report(failure, choice);
 }
 
-/** One after the other, with time for each to do its worst: the one after which it fails again is told. */
-async function report({ what, suspects }: Failure, choice: Choice): Promise<void> {
+/** Retries the suspects one at a time on a new cluster, and saves the first that reproduces the failure. */
+async function report({ what, suspects }: Failure, choice: FuzzOptions): Promise<void> {
   const { seed } = choice;
-  say(`FAILED  ${what}`);
+  print(`FAILED  ${what}`);
   const last = suspects.slice(-suspectsMax);
-  const names = last.map(({ door }) => door as DoorName);
+  const names = last.map(({ entryPoint }) => entryPoint as EntryPointName);
   const target = await Target.begin(membersFor(names, choice));
   const culprit = await firstToBreak(target, last);
   await target.end();
-  if (culprit !== null) return keep(culprit.door, seed, culprit.number, culprit.door, culprit.bytes);
+  if (culprit !== null) return keep(culprit.entryPoint, seed, culprit.number, culprit.entryPoint, culprit.bytes);
   const [first, latest] = [last[0], last.at(-1)];
-  if (first === undefined || latest === undefined) return say(`  by many inputs of seed ${seed}, not one`);
-  const numbers = `${first.door} ${first.number} to ${latest.door} ${latest.number} of seed ${seed}`;
-  say(`  not again when the inputs from then are tried one after the other: ${numbers}`);
+  if (first === undefined || latest === undefined) return print(`  no single input of seed ${seed} is a suspect`);
+  const numbers = `${first.entryPoint} ${first.number} to ${latest.entryPoint} ${latest.number} of seed ${seed}`;
+  print(`  not reproduced by replaying the suspect inputs one at a time: ${numbers}`);
 }
 
 async function firstToBreak(target: Target, attacks: readonly Attack[]): Promise<Attack | null> {
@@ -167,12 +169,12 @@ async function firstToBreak(target: Target, attacks: readonly Attack[]): Promise
   return null;
 }
 
-/** These alone, and whatever is judged afterwards. */
+/** Runs only these attacks, then the final checks. */
 async function replay(attacksFor: (target: Target) => readonly Attack[], members: number): Promise<void> {
   const target = await Target.begin(members);
   await firstToBreak(target, attacksFor(target));
-  say(`          ${await target.end()}`);
-  for (const { what } of target.failures) if (isNew(what)) say(`FAILED  ${what}`);
+  print(`          ${await target.end()}`);
+  for (const { what } of target.failures) if (isNew(what)) print(`FAILED  ${what}`);
 }
 
 // --- readers of files
@@ -187,9 +189,9 @@ async function readFiles(
   let number = numbers.from;
   for (; number <= numbers.to && Date.now() < untilMs; number++) {
     const { kind, bytes } = anyFile(new RandomStream(`${seed}/files/${number}`), samples);
-    const wrong = await reader.judge(kind, bytes, 'one');
+    const wrong = await reader.check(kind, bytes, 'one');
     if (wrong === null || !isNew(wrong)) continue;
-    say(`FAILED  ${wrong}`);
+    print(`FAILED  ${wrong}`);
     keep('files', seed, number, kind, bytes);
   }
   reader.end();
@@ -197,12 +199,12 @@ async function readFiles(
   return number - 1;
 }
 
-async function readAgain(paths: readonly string[]): Promise<void> {
+async function replayReaderFiles(paths: readonly string[]): Promise<void> {
   const samples = new Samples();
   const reader = new ReaderProcess(samples);
   for (const path of paths) {
-    const wrong = await reader.judge(endingOf(path) as FileKind, readFileSync(path), 'all');
-    if (wrong !== null && isNew(wrong)) say(`FAILED  ${path}: ${wrong}`);
+    const wrong = await reader.check(endingOf(path) as FileKind, readFileSync(path), 'all');
+    if (wrong !== null && isNew(wrong)) print(`FAILED  ${path}: ${wrong}`);
   }
   reader.end();
   samples.remove();
@@ -216,40 +218,40 @@ function msOf(text: string): number {
   return Number(count) * { s: 1000, m: 60_000, h: 3_600_000 }[unit as 's' | 'm' | 'h'];
 }
 
-/** Inputs of files, each tried at its door. */
-async function again(paths: readonly string[], choice: Choice): Promise<void> {
+/** Replays saved inputs at their entry points. */
+async function replayFiles(paths: readonly string[], choice: FuzzOptions): Promise<void> {
   const isRead = (path: string): boolean => Object.hasOwn(readers, endingOf(path));
   const [read, attacks] = [paths.filter(isRead), paths.filter((path) => !isRead(path))];
-  const members = membersFor(attacks.map(doorNamed), choice);
+  const members = membersFor(attacks.map(entryPointOf), choice);
   if (attacks.length > 0) await replay(({ ids }) => attacks.map((path) => attackIn(path, ids)), members);
-  if (read.length > 0) await readAgain(read);
+  if (read.length > 0) await replayReaderFiles(read);
 }
 
-/** Members have their part of the time, those that are alone and those of a cluster in turn, then the readers of files. */
+/** Splits the time between single members, three-member clusters and file readers. */
 async function fuzz(
-  names: readonly DoorName[],
+  names: readonly EntryPointName[],
   hasFiles: boolean,
-  choice: Choice,
+  choice: FuzzOptions,
   ms: number,
 ): Promise<void> {
   const known = readdirSync(corpus).map((name) => join(corpus, name));
-  say(`seed ${choice.seed}; first ${known.length} inputs that once failed`);
-  if (known.length > 0) await again(known, choice);
-  const doorMs = ms / (names.length + (hasFiles ? 1 : 0));
+  print(`seed ${choice.seed}; first ${known.length} inputs that once failed`);
+  if (known.length > 0) await replayFiles(known, choice);
+  const entryPointMs = ms / (names.length + (hasFiles ? 1 : 0));
   const rounds = Math.ceil(ms / roundMsMax);
   const begun: Record<string, number> = {};
   for (let left = rounds; left > 0; left--) {
     // `large` gets its own cluster, because the other inputs delete keys, compact history and raise alarms.
     const shared = [1, 3].map((members) =>
-      names.filter((name) => name !== 'large' && doors[name].members === members),
+      names.filter((name) => name !== 'large' && entryPoints[name].members === members),
     );
     for (const some of [...shared, names.filter((name) => name === 'large')]) {
-      if (some.length > 0) await round(some, choice, begun, (doorMs * some.length) / rounds);
+      if (some.length > 0) await round(some, choice, begun, (entryPointMs * some.length) / rounds);
     }
   }
   if (!hasFiles) return;
-  const count = await readFiles(choice.seed, { from: 1, to: Infinity }, Date.now() + doorMs);
-  say(`files     ${String(count).padStart(7)} inputs`);
+  const count = await readFiles(choice.seed, { from: 1, to: Infinity }, Date.now() + entryPointMs);
+  print(`files     ${String(count).padStart(7)} inputs`);
 }
 
 async function main(): Promise<number> {
@@ -259,7 +261,7 @@ async function main(): Promise<number> {
     options: { time: text, seed: text, number: text, members: text, help: { type: 'boolean' } },
   });
   if (values.help === true) {
-    say(usage);
+    print(usage);
     return 0;
   }
   const ms = msOf(values.time ?? '60s');
@@ -268,29 +270,29 @@ async function main(): Promise<number> {
     seed: values.seed ?? String(Math.floor(Date.now() / 1000)),
   };
   const { seed } = choice;
-  const words: readonly string[] = [...doorNames, 'files', 'kill'];
-  const paths = positionals.filter((name) => !words.includes(name));
+  const known: readonly string[] = [...entryPointNames, 'files', 'kill'];
+  const paths = positionals.filter((name) => !known.includes(name));
   const isAll = positionals.length === 0;
-  const names = doorNames.filter((name) => isAll || positionals.includes(name));
+  const names = entryPointNames.filter((name) => isAll || positionals.includes(name));
   const hasFiles = isAll || positionals.includes('files');
   if (positionals.includes('kill')) {
     const { faults, succeeded } = await survives(killed, ms / 1000);
-    say(
+    print(
       `kill      ${faults} members killed, ${succeeded} operations, all of them linearizable, nothing lost`,
     );
-  } else if (paths.length > 0) await again(paths, choice);
+  } else if (paths.length > 0) await replayFiles(paths, choice);
   else if (values.number !== undefined) {
     const number = Number(values.number);
     if (names.length > 0)
       await replay(
-        (target) => names.map((door) => attackOf(door, seed, number, target)),
+        (target) => names.map((entryPoint) => attackOf(entryPoint, seed, number, target)),
         membersFor(names, choice),
       );
     if (hasFiles) await readFiles(seed, { from: number, to: number }, Infinity);
   } else await fuzz(names, hasFiles, choice, ms);
-  const missing = unjudged === 0 ? '' : `; ${unjudged} rounds were not judged: the machine is too busy`;
-  say(`${told.size === 0 ? 'nothing found' : `${told.size} kinds of failures`}${missing}`);
-  return told.size === 0 && unjudged === 0 ? 0 : 1;
+  const missing = inconclusiveRounds === 0 ? '' : `; ${inconclusiveRounds} rounds were inconclusive: the machine is too busy`;
+  print(`${reported.size === 0 ? 'nothing found' : `${reported.size} kinds of failures`}${missing}`);
+  return reported.size === 0 && inconclusiveRounds === 0 ? 0 : 1;
 }
 
 process.exitCode = await main();

@@ -1,13 +1,13 @@
 /**
- * What is done to valid inputs so that they hurt. There are two sets: one for bytes of any kind (a bit turned, a piece gone, a length that lies), and one
- * for structures such as JSON (a number where a text was, the ends of all types, depths that no recursion survives). All of it is drawn from a
- * seeded stream, so that an input can be made again.
+ * Mutators that turn valid inputs into hostile ones. Byte mutators flip bits, drop ranges and corrupt
+ * lengths. JSON mutators change types, insert extreme values and nest deeply. All choices come from a seeded
+ * stream, so inputs are reproducible.
  */
 import type { RandomStream } from '../../sim/world/random.ts';
 
-/** Texts that mean something to somebody: a parser, a file system, a terminal, JavaScript itself. */
+/** Strings that are special to parsers, file systems, terminals or JavaScript. */
 // prettier-ignore
-export const hurtingTexts: readonly string[] = [
+export const hostileStrings: readonly string[] = [
   '', '\0', ' ', '/', '.', '..', '../..', '%', '%FF', '%00', '%2e%2e%2f', '\\', '"', "'", '`', ';', '#', '?', '&', '=', '__proto__',
   'constructor', 'toString', 'hasOwnProperty', 'null', 'undefined', 'NaN', 'true', '[object Object]', '\x1b[2J\x1b]0;x\x07',
   '\r\nSet-Cookie: a=b', '\u202e\u2028', '\ud800', '\ufeff', 'e\u0301'.repeat(40), '🦀', '0', '-0', '-1', '1.5', '1e309', '0x10',
@@ -15,12 +15,12 @@ export const hurtingTexts: readonly string[] = [
 ];
 
 // prettier-ignore
-export const hurtingNumbers: readonly number[] = [
+export const hostileNumbers: readonly number[] = [
   0, -0, 1, -1, 0.5, 1e-7, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 53 - 1, 2 ** 53, 2 ** 63,
   2 ** 64, 1e21, 1e308, -(2 ** 31), -(2 ** 53), -(2 ** 63),
 ];
 
-/** Little-endian, big-endian and as varints: what a length field may be overwritten with. */
+/** Extreme values for length fields: little-endian, big-endian and varint. */
 const lengths: readonly (readonly number[])[] = [
   [0],
   [0x7f],
@@ -39,7 +39,7 @@ const longestRepeat = 64 * 1024;
 
 type ByteMutator = (bytes: Buffer, random: RandomStream) => Buffer;
 
-/** A piece of it: mostly short, at times any. */
+/** Picks a random range, usually a short one. */
 function piece(bytes: Buffer, random: RandomStream): readonly [number, number] {
   const start = random.below(bytes.length + 1);
   const most = random.chance(1, 4) ? bytes.length - start : Math.min(16, bytes.length - start);
@@ -85,13 +85,13 @@ const byteMutators: readonly ByteMutator[] = [
   function insert(bytes, random) {
     const at = random.below(bytes.length + 1);
     const text = random.chance(1, 2)
-      ? Buffer.from(random.pick(hurtingTexts))
+      ? Buffer.from(random.pick(hostileStrings))
       : Buffer.from(random.pick(lengths));
     return Buffer.concat([bytes.subarray(0, at), text, bytes.subarray(at)]);
   },
 ];
 
-/** One to four changes. What is empty stays so. */
+/** Applies one to four mutations. Empty input stays empty. */
 export function mutateBytes(bytes: Uint8Array, random: RandomStream): Buffer {
   let out = Buffer.from(bytes);
   for (let left = random.between(1, 4); left > 0 && out.length > 0; left--) {
@@ -100,10 +100,13 @@ export function mutateBytes(bytes: Uint8Array, random: RandomStream): Buffer {
   return out;
 }
 
-/** Deeper than a stack that is used for each level can be. */
+/** Nesting depths, up to enough to overflow a recursive parser. */
 const depths = [100, 5000, 100_000];
 
-/** The JSON text of a structure in which some values hurt. Text, because there is more in it than JSON.stringify writes. */
+/**
+ * Serializes `value` with some parts replaced by hostile ones. Builds text directly to allow output that
+ * JSON.stringify cannot produce.
+ */
 export function mutatedJson(value: unknown, random: RandomStream): string {
   const parts: string[] = [];
   write(value, random, parts);
@@ -113,7 +116,7 @@ export function mutatedJson(value: unknown, random: RandomStream): string {
 
 function write(value: unknown, random: RandomStream, out: string[]): void {
   if (random.chance(1, 12)) {
-    out.push(hurtingJson(random));
+    out.push(hostileJson(random));
     return;
   }
   if (typeof value !== 'object' || value === null) {
@@ -127,22 +130,22 @@ function write(value: unknown, random: RandomStream, out: string[]): void {
   );
   for (const [i, [name, inner]] of members.entries()) {
     if (i > 0) out.push(',');
-    if (!isList) out.push(JSON.stringify(random.chance(1, 30) ? random.pick(hurtingTexts) : name), ':');
+    if (!isList) out.push(JSON.stringify(random.chance(1, 30) ? random.pick(hostileStrings) : name), ':');
     write(inner, random, out);
   }
   out.push(isList ? ']' : '}');
 }
 
-function hurtingJson(random: RandomStream): string {
+function hostileJson(random: RandomStream): string {
   switch (random.below(6)) {
     case 0:
-      return String(random.pick(hurtingNumbers));
+      return String(random.pick(hostileNumbers));
     case 1:
-      return JSON.stringify(random.pick(hurtingTexts));
+      return JSON.stringify(random.pick(hostileStrings));
     case 2:
       return random.pick(['null', 'true', '[]', '{}', '""', '[null]', '{"":{}}', 'NaN', '-', '01', '1e400']);
     case 3:
-      // Digits without end: linear to read, quadratic to understand.
+      // Very long numbers, which take quadratic time to convert to BigInt.
       return '9'.repeat(random.pick([20, 20, 400, 400, 200_000, 3_900_000]));
     case 4: {
       const depth = random.pick(depths);
@@ -156,7 +159,7 @@ function hurtingJson(random: RandomStream): string {
     default:
       return JSON.stringify(
         random
-          .pick(hurtingTexts)
+          .pick(hostileStrings)
           .repeat(random.pick([2, 1000, 50_000]))
           .slice(0, 200_000),
       );

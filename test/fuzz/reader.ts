@@ -1,13 +1,15 @@
-/** Reads files as `detcd` does, one command line after the other in one process: a process each would take most of the time to begin. */
+/**
+ * Runs many `detcd` command lines in one process, because process startup would dominate the fuzzing time.
+ */
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 
-/** What became of a command line. */
+/** The outcome of one command line. */
 export interface ReadResult {
   readonly code: number;
-  /** What was thrown and not caught, with its stack. */
+  /** The stack of an uncaught error, if any. */
   readonly thrown: string | null;
-  /** All that was written to stdout and stderr, or its beginning. */
+  /** stdout and stderr combined, truncated after `outputMax`. */
   readonly output: string;
 }
 
@@ -26,7 +28,7 @@ async function read(args: readonly string[], count: number): Promise<ReadResult>
   output = '';
   process.exitCode = 0;
   process.argv = [process.execPath, fileURLToPath(program), ...args];
-  // The main file alone runs again; what it is made of stays.
+  // The query string re-runs only the main module. Its imports stay cached.
   const thrown = await import(`${program.href}?${count}`).then(
     () => null,
     (error: unknown) =>

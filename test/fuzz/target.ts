@@ -1,10 +1,12 @@
 /**
- * What is attacked: members of the built program, in processes of their own, with the canary beside them, and what they are judged by.
+ * The fuzzing target: a cluster of the built program, with the canary and the checks.
  *
- *     while it is attacked   no process ends, nothing is thrown that nobody caught, and the canary is answered in time
- *     at the end             memory is what it was, all members hold the same data, and that is still there after a restart, of one with kill -9
+ * - During the attacks, no process may exit or throw an uncaught error, and the canary must get timely
+ *   responses.
+ * - At the end, memory must return to its baseline and all members must have the same data. The data must
+ *   survive a restart, with kill -9 for one member.
  *
- * Whatever breaks names the inputs that were on their way, or had been just before: `suspects`.
+ * Each failure lists the inputs that were in flight or had just finished as its `suspects`.
  */
 import { connect, createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -12,30 +14,30 @@ import { Worker } from 'node:worker_threads';
 import { catchUpEntries } from '../../core/limits.ts';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { Cluster, type ClusterMember, eventually } from '../serve/server/cluster.ts';
-import type { CanaryCage, CanaryMember, CanaryNews } from './canary.ts';
-import type { ClusterIds, Door } from './doors.ts';
+import type { CanaryOptions, CanaryMember, CanaryEvent } from './canary.ts';
+import type { ClusterIds, EntryPoint } from './entry_points.ts';
 import { fillLargeStore } from './large_store.ts';
 
-/** An input that a port is given. */
+/** An input and the port to send it to. */
 export interface Attack {
-  readonly door: string;
+  readonly entryPoint: string;
   readonly number: number;
-  readonly port: Door['port'];
+  readonly port: EntryPoint['port'];
   readonly waitMsMax: number;
   readonly bytes: Buffer;
 }
 
 export interface Failure {
   readonly what: string;
-  /** That may have done it; the likeliest last. */
+  /** The inputs that may have caused the failure, most likely last. */
   readonly suspects: readonly Attack[];
 }
 
 const firstPort = 24_790;
 const portsApart = 10;
-/** The commit's way to the last member, and a canary's step. */
+/** How long a finished input stays a suspect: enough for replication plus one canary step. */
 const suspectForMs = 600;
-/** A compaction goes through all revisions in steps, and others are served meanwhile. */
+/** The timeout for the final cleanup. Compaction is incremental and can take long. */
 const cleaningMsMax = 120_000;
 const heapGrowthBytesMax = 96 * 1024 * 1024;
 
@@ -46,16 +48,16 @@ interface Sent extends Attack {
 
 const snapshotCount = 2000;
 const served = ['--enable-v2', `--snapshot-count=${snapshotCount}`, '--log-level=error'];
-/** The canary's keys, and the first behind them. */
+/** The canary's key range. */
 const canaryPrefix = 'canary/';
-const behindCanary = 'canary0';
+const canaryRangeEnd = 'canary0';
 
-type Answer = Readonly<Record<string, unknown>>;
-type CanaryEnd = Extract<CanaryNews, { readonly kind: 'end' }>;
+type GatewayResponse = Readonly<Record<string, unknown>>;
+type CanaryEnd = Extract<CanaryEvent, { readonly kind: 'end' }>;
 
 export class Target {
   readonly failures: Failure[] = [];
-  /** The members did what they were told, and serve nobody any more, such as after an alarm: begin anew. */
+  /** Set if valid requests, such as an alarm, made the cluster unusable. The round is then inconclusive. */
   spent: string | null = null;
   readonly ids: ClusterIds;
   private readonly cluster: Cluster;
@@ -76,13 +78,13 @@ export class Target {
       address: url.replace('http://', ''),
       pid,
     }));
-    const cage: CanaryCage = { members, prefix: canaryPrefix, behind: behindCanary };
-    this.canary = new Worker(new URL('dist/test/fuzz/canary.js', packageRoot), { workerData: cage });
-    this.canary.on('message', (news: CanaryNews) => this.onNews(news));
+    const options: CanaryOptions = { members, prefix: canaryPrefix, rangeEnd: canaryRangeEnd };
+    this.canary = new Worker(new URL('dist/test/fuzz/canary.js', packageRoot), { workerData: options });
+    this.canary.on('message', (event: CanaryEvent) => this.onCanaryEvent(event));
     this.canary.on('error', (error) => this.fail(`the canary itself: ${error.stack}`));
     this.canaryEnd = new Promise((resolve) =>
-      this.canary.on('message', (news: CanaryNews) => {
-        if (news.kind === 'end') resolve(news);
+      this.canary.on('message', (event: CanaryEvent) => {
+        if (event.kind === 'end') resolve(event);
       }),
     );
     for (const member of cluster.members) void this.watchProcess(member);
@@ -92,17 +94,17 @@ export class Target {
     const cluster = await Cluster.begin(
       Array.from({ length: members }, () => 'detcd' as const),
       {
-        // Long enough for a busy machine: an election is no failure, and yet it is a pause.
+        // Use a long election timeout, so that a busy machine does not cause elections that stall the canary.
         args: [...served, '--heartbeat-interval=300', '--election-timeout=3000'],
-        env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(tellHeap)}` },
+        env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(heapReporter)}` },
         firstPort: await freeBlock(),
       },
     );
     try {
-      const [told] = await Promise.all(
+      const [memberList] = await Promise.all(
         cluster.members.map((member) => member.call('cluster/member/list', {})),
       );
-      const { cluster_id: id } = (told as Answer)['header'] as { readonly cluster_id: string };
+      const { cluster_id: id } = (memberList as GatewayResponse)['header'] as { readonly cluster_id: string };
       const ids = await Promise.all(cluster.members.map((member) => member.status()));
       const hex = { cluster: BigInt(id).toString(16), members: ids.map((each) => each.id) };
       const target = new Target(cluster, hex, await Promise.all(cluster.members.map(heapBytes)));
@@ -120,9 +122,9 @@ export class Target {
 
   // --- attacking
 
-  /** Resolves when it was answered, or nobody will. */
+  /** Sends an input and resolves when its connection is finished. */
   async attack(attack: Attack): Promise<void> {
-    if (attack.door === 'large') {
+    if (attack.entryPoint === 'large') {
       this.filled ??= fillLargeStore(this.cluster.members[0] as ClusterMember).catch((error: Error) =>
         this.fail(`could not fill the store: ${error.message}`),
       );
@@ -134,16 +136,16 @@ export class Target {
     const { url, peerUrl } = this.cluster.members[
       attack.bytes.length % this.cluster.members.length
     ] as ClusterMember;
-    await say(Number(new URL(attack.port === 'peer' ? peerUrl : url).port), attack.bytes);
+    await sendRaw(Number(new URL(attack.port === 'peer' ? peerUrl : url).port), attack.bytes);
     sent.endedMs = Date.now();
   }
 
-  /** Resolves when the canary has been answered in all it began from now on, or this is broken. */
+  /** Resolves when a canary step that starts after this call succeeds, or the target is broken. */
   async settled(): Promise<void> {
     for (const now = Date.now(); this.aliveMs <= now && !this.isBroken;) await pause(20);
   }
 
-  // --- judging
+  // --- checking
 
   private fail(what: string, fromMs = Date.now()): void {
     if (this.isEnding) return;
@@ -159,12 +161,12 @@ export class Target {
       this.fail(`${member.name} ended (${code ?? 'by a signal'}):\n${member.log.slice(-3000)}`);
   }
 
-  private onNews(news: CanaryNews): void {
-    if (news.kind === 'alive') this.aliveMs = news.fromMs;
-    if (news.kind === 'refused') this.spent = news.text;
-    if (news.kind === 'silence') this.fail(`nobody answers any more: ${news.text}`, news.fromMs);
-    if (news.kind !== 'late') return;
-    const { what, member, ms, machineMs, fromMs } = news;
+  private onCanaryEvent(event: CanaryEvent): void {
+    if (event.kind === 'alive') this.aliveMs = event.fromMs;
+    if (event.kind === 'refused') this.spent = event.text;
+    if (event.kind === 'silence') this.fail(`the cluster stopped responding: ${event.text}`, event.fromMs);
+    if (event.kind !== 'late') return;
+    const { what, member, ms, machineMs, fromMs } = event;
     const limitMs = Math.max(
       1000,
       ...this.sent.filter(({ endedMs }) => endedMs >= fromMs - 5000).map((each) => each.waitMsMax),
@@ -176,12 +178,12 @@ export class Target {
     );
   }
 
-  /** Judges what can only be seen afterwards, and removes everything. Resolves with what is worth a line. */
+  /** Runs the final checks and cleans up. Resolves to a one-line summary. */
   async end(): Promise<string> {
     try {
-      if (this.isBroken) return `broken off: ${this.spent ?? 'it failed'}`;
+      if (this.isBroken) return `aborted: ${this.spent ?? 'it failed'}`;
       await this.settled();
-      const heap = await this.judgeMemory();
+      const heap = await this.checkMemory();
       // oxlint-disable-next-line unicorn/require-post-message-target-origin
       this.canary.postMessage('end');
       const { last, hashes, slowestMs, calls } = await this.canaryEnd;
@@ -189,13 +191,13 @@ export class Target {
       const trace = this.cluster.members
         .map(({ log }) => /^.*\n +at .*\.js.*$/m.exec(log)?.[0] ?? '')
         .join('');
-      if (trace !== '') this.fail(`an error that nobody expected: ${trace}`);
-      await this.judgeRestart(last);
+      if (trace !== '') this.fail(`an unexpected error: ${trace}`);
+      await this.checkRestart(last);
       return `the canary made ${calls} calls, the slowest took ${slowestMs} ms; ${heap}`;
     } catch (error) {
-      // The canary may have waited for less time than this took.
-      this.fail(`no answer afterwards: ${(error as Error).message}`, Date.now() - 20_000);
-      return 'broken off';
+      // Look back further for suspects, because the failing call may have waited for a long time.
+      this.fail(`no response during the final checks: ${(error as Error).message}`, Date.now() - 20_000);
+      return 'aborted';
     } finally {
       this.isEnding = true;
       await this.canary.terminate();
@@ -203,16 +205,18 @@ export class Target {
     }
   }
 
-  /** What was written may stay, so it is deleted first, but for the canary's. */
-  private async judgeMemory(): Promise<string> {
+  /**
+   * Checks for leaks. First deletes all keys except the canary's, since stored data legitimately uses memory.
+   */
+  private async checkMemory(): Promise<string> {
     const [first] = this.cluster.members as [ClusterMember];
     await first.call('kv/deleterange', { key: btoa('\0'), range_end: btoa(canaryPrefix) }, cleaningMsMax);
-    const answer = await first.call(
+    const response = await first.call(
       'kv/deleterange',
-      { key: btoa(behindCanary), range_end: btoa('\0') },
+      { key: btoa(canaryRangeEnd), range_end: btoa('\0') },
       cleaningMsMax,
     );
-    const { revision } = answer['header'] as { readonly revision: string };
+    const { revision } = response['header'] as { readonly revision: string };
     await first.call('kv/compaction', { revision, physical: true }, cleaningMsMax);
     await pause(1000);
     let grown = await this.heapGrowth();
@@ -231,12 +235,12 @@ export class Target {
     return after.map((bytes, i) => bytes - (this.heapBefore[i] as number));
   }
 
-  /** A member keeps its last entries for those that are behind, and the v2 API's last events: small ones take the place of large ones. */
+  /** A member retains its latest log entries and v2 events. Write many small ones to evict the large ones. */
   private async forgetV2AndLog(url: string): Promise<void> {
     const root = (await (await fetch(`${url}/v2/keys/`)).json()) as {
       readonly node?: { readonly nodes?: readonly { readonly key: string }[] };
     };
-    // No list shows the hidden directory that the v2 door writes to.
+    // Listings omit the hidden directory that the v2 inputs write to.
     for (const { key } of [...(root.node?.nodes ?? []), { key: '/_d' }]) {
       const path = encodeURIComponent(key.slice(1));
       await (await fetch(`${url}/v2/keys/${path}?recursive=true`, { method: 'DELETE' })).text();
@@ -249,7 +253,7 @@ export class Target {
     await pause(1000);
   }
 
-  private async judgeRestart(last: CanaryEnd['last']): Promise<void> {
+  private async checkRestart(last: CanaryEnd['last']): Promise<void> {
     const { members } = this.cluster;
     const wasBroken = this.failures.length > 0;
     this.isEnding = true;
@@ -271,7 +275,7 @@ export class Target {
   }
 }
 
-/** The first port of a block that nobody uses. */
+/** Returns the first port of an unused block. */
 async function freeBlock(): Promise<number> {
   for (let port = firstPort; port < firstPort + 100 * portsApart; port += portsApart) {
     const server = createServer();
@@ -287,7 +291,10 @@ async function freeBlock(): Promise<number> {
 const prefaceBytes = 24;
 const headersFrame = 1;
 
-/** HEADERS among whole HTTP/2 frames: those of the calls in what is said, those that end one (END_STREAM) in what is heard. */
+/**
+ * Counts the HEADERS frames that have `flag` set. That is the calls started in a request (0), or the calls
+ * ended in a response (END_STREAM).
+ */
 function countHeaders(bytes: Buffer, start: number, flag: number): number {
   let count = 0;
   for (let at = start; at + 9 <= bytes.length; at += 9 + bytes.readUIntBE(at, 3)) {
@@ -296,8 +303,8 @@ function countHeaders(bytes: Buffer, start: number, flag: number): number {
   return count;
 }
 
-/** Runs in a member before the program: tells of its memory on a signal, without what is only waiting to be collected. */
-const tellHeap = `
+/** Preloaded into each member. On SIGUSR2, runs the GC and logs the heap size. */
+const heapReporter = `
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 setFlagsFromString('--expose-gc');
@@ -311,7 +318,7 @@ process.on('SIGUSR2', () => {
 async function heapBytes(member: ClusterMember): Promise<number> {
   const before = member.log.length;
   member.signal('SIGUSR2');
-  return eventually(`${member.name} tells of its memory`, () => {
+  return eventually(`${member.name} reports its heap size`, () => {
     const bytes = /heap (\d+) bytes/.exec(member.log.slice(before))?.[1];
     return Promise.resolve(bytes === undefined ? null : Number(bytes));
   });
@@ -319,21 +326,22 @@ async function heapBytes(member: ClusterMember): Promise<number> {
 
 async function canaryKeys(member: ClusterMember): Promise<ReadonlyMap<string, string>> {
   await member.isReady();
-  const answer = await member.call('kv/range', { key: btoa(canaryPrefix), range_end: btoa(behindCanary) });
-  const pairs = (answer['kvs'] ?? []) as readonly { readonly key: string; readonly value?: string }[];
+  const response = await member.call('kv/range', { key: btoa(canaryPrefix), range_end: btoa(canaryRangeEnd) });
+  const pairs = (response['kvs'] ?? []) as readonly { readonly key: string; readonly value?: string }[];
   return new Map(pairs.map(({ key, value = '' }) => [atob(key), atob(value)]));
 }
 
-/** Whoever says nothing for so long has said all. */
+/** A connection that is idle for this long is considered finished. */
 const quietMs = 150;
 const connectionMsMax = 2000;
-/** What a server takes at once of an HTTP/2 body, and less than a socket's buffer. */
+/** Fits in the initial HTTP/2 window and in a socket buffer. */
 const pieceBytes = 48 * 1024;
 
 /**
- * Says this to a port and hears the answer out. How it is cut into packets follows from its length, so that a file of it says everything.
+ * Sends the bytes to a port and drains the response. The packet split depends only on the length, so a saved
+ * input replays exactly.
  */
-function say(port: number, bytes: Buffer): Promise<void> {
+function sendRaw(port: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     const end = (): void => void socket.destroy();
@@ -344,7 +352,7 @@ function say(port: number, bytes: Buffer): Promise<void> {
       clearTimeout(timer);
       resolve();
     });
-    // Where frames are cut it may miss some, and silence tells.
+    // Frames split across packets may be missed. The idle timeout covers that case.
     let calls = bytes.subarray(0, 3).toString() === 'PRI' ? countHeaders(bytes, prefaceBytes, 0) : Infinity;
     socket.on('data', (piece) => {
       calls -= countHeaders(piece, 0, 1);

@@ -7,7 +7,7 @@ import { detcdHere } from '../cli/run_here.ts';
 
 const mine = scenario({
   name: 'mine',
-  description: 'A member that answers before it has synced loses its power.',
+  description: 'A member that responds before it has synced loses power.',
   machines: { etcd: etcd({ members: 1 }) },
   clients: 1,
   durationMs: 2000,
@@ -19,7 +19,7 @@ const mine = scenario({
   },
 });
 
-it('a run from code is the run of the command', () => {
+it('run() gives the same run as the CLI', () => {
   const { out } = detcdHere(
     ...'run split-vote --seed 3 --duration 1s --members 3 --no-out --json'.split(' '),
   );
@@ -35,10 +35,10 @@ it('a failed run is shrunk, saved and replayed', () => {
   const { trace } = failed.save(project({}));
   expect(replay(trace, mine).differences).toEqual([]);
   expect(replay(trace, { ...mine, links: { lossPer10k: 5000 } }).differences[0]).toMatch(/^first difference/);
-  expect(() => replay(join(trace, '..'))).toThrow('a scenario of your own, mine');
+  expect(() => replay(join(trace, '..'))).toThrow('a custom scenario, mine');
 });
 
-it('what is wrong with a call is told', () => {
+it('an invalid call throws a descriptive error', () => {
   expect(() => run('split-vot')).toThrow('Did you mean split-vote?');
   expect(() => run(mine, { seeds: 3 } as object)).toThrow('unknown field `seeds`. Did you mean seed?');
   expect(() => run(mine, { members: 0 })).toThrow('`members` to be a whole number from 1 to 51');

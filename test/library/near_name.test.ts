@@ -13,6 +13,6 @@ it.each([
   ['q', 'quota'],
   ['x', undefined],
   ['', undefined],
-])('%j may have meant %j', (given, meant) => {
+])('for %j it suggests %j', (given, meant) => {
   expect(nearName(given, names)).toBe(meant);
 });

@@ -59,7 +59,7 @@ describe.each([
     await expect(
       runSimTest('a', { seeds: 1, shrinkMs: 100 }, failing, join(project({}), 'a.test.ts')),
     ).rejects.toThrow(
-      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It takes no fault[^]*timeline: file:/,
+      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It reproduces without any fault[^]*timeline: file:/,
     );
   });
 });
@@ -73,7 +73,7 @@ it('injects a bug into an etcd that runs alongside a program', () => {
     // One follower falls behind, so that its local reads are stale.
     *nemesis(nemesis) {
       const leader = yield* nemesis.untilLeader();
-      nemesis.cutOneWay([leader], nemesis.peers(leader).slice(0, 1), ['MsgApp']);
+      nemesis.partitionOneWay([leader], nemesis.peers(leader).slice(0, 1), ['MsgApp']);
     },
   });
   expect([run(mixed).passed, run(mixed, { bugs: ['local-reads'] }).passed]).toEqual([true, false]);

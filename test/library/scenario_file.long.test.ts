@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allScenarios, catalogue } from '../../scenarios/catalogue.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
 import { loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
-import { scenarioChosen } from '../../sim/api/run_request.ts';
+import { resolveScenario } from '../../sim/api/run_request.ts';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { root } from '../tidy/sources.ts';
@@ -19,8 +19,8 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-describe('a scenario of a person', () => {
-  it('is a file if it looks like one', () => {
+describe("a user's scenario", () => {
+  it('is treated as a file if its name looks like a path', () => {
     expect(['./a', 'a/b', 'a.ts', 'a.mjs', 'a\\b.js'].every(namesFile)).toBe(true);
     expect(['leader-isolated', 'ts'].some(namesFile)).toBe(false);
   });
@@ -30,17 +30,17 @@ describe('a scenario of a person', () => {
     const ran = detcdIn(folder, 'run', './my-own.ts', '--seed', '4', '--out', 'own');
     expect(ran.err).toBe('');
     expect(ran.code).toBe(0);
-    expect(ran.out).toContain('again       npx detcd run ./my-own.ts --seed 4 --members 3');
+    expect(ran.out).toContain('reproduce   npx detcd run ./my-own.ts --seed 4 --members 3');
     const trace = join(folder, 'own', 'trace.detcd');
     const { info } = readRunFile(trace);
     expect(info.options.source).toEqual({ file: 'my-own.ts', crc32c: loadScenario(file).source.crc32c });
     expect(info.faultSchedule.some((one) => one.kind === 'note' && one.text === '3 members')).toBe(true);
     expect(detcdHere('replay', trace).err).toMatch(
-      /recorded with a scenario of its own, my-own in my-own\.ts \(crc32c [0-9a-f]{8}\): name that file with --scenario FILE/,
+      /recorded with the custom scenario my-own in my-own\.ts \(crc32c [0-9a-f]{8}\): name that file with --scenario FILE/,
     );
     const replayed = detcdHere('replay', trace, '--scenario', file);
     expect(replayed).toMatchObject({ code: 0, err: '' });
-    expect(replayed.out).toContain('SAME');
+    expect(replayed.out).toContain('identical to');
     appendFileSync(file, '// changed\n');
     const changed = detcdIn(folder, 'replay', 'own/trace.detcd', '--scenario', 'my-own.ts');
     expect(changed.code).toBe(2);
@@ -60,14 +60,14 @@ describe('a scenario of a person', () => {
   });
 
   it('in JavaScript is loaded as it is', () => {
-    const { scenario, source } = scenarioChosen(writeJavaScript(folder));
+    const { scenario, source } = resolveScenario(writeJavaScript(folder));
     expect(scenario.name).toBe('plain');
     expect(source?.file).toBe('plain.mjs');
   });
 
-  it('has types: a mistake in it is found by tsc, and a right one is not', () => {
+  it('is type-checked: tsc rejects an unknown method and accepts a correct file', () => {
     const sound = writeTypeScript(folder, 'typed');
-    const wrong = writeTypeScript(folder, 'mistyped', 'story.explode(1);');
+    const wrong = writeTypeScript(folder, 'mistyped', 'nemesis.explode(1);');
     const options = [
       '--noEmit',
       '--strict',
@@ -112,29 +112,29 @@ describe('a scenario of a person', () => {
       'export default { name: "Mine" };',
       /expected `name` to be lower-case words .*, found "Mine"/,
     ],
-    ['awaits.mjs', 'export default await 1;', /awaits at its top level/],
-  ])('that is wrong is told in a sentence: %s', (name, text, sentence) => {
+    ['awaits.mjs', 'export default await 1;', /cannot use top-level await/],
+  ])('is rejected with a message if invalid: %s', (name, text, message) => {
     const path = join(folder, name);
     if (text !== null) writeFileSync(path, text);
     const { code, err, out } = detcdHere('run', path);
-    expect(err).toMatch(sentence);
+    expect(err).toMatch(message);
     expect(err).not.toMatch(/\n\s+at /);
     expect({ code, out }).toEqual({ code: 2, out: '' });
   });
 
-  it('may not take the name of one of the catalogue, nor lack detcd', () => {
+  it('must not use a built-in name, and needs detcd installed', () => {
     const taken = join(folder, 'taken.mjs');
     writeFileSync(taken, readFileSync(writeJavaScript(folder), 'utf8').replace("'plain'", "'calm-days'"));
-    expect(detcdHere('run', taken).err).toContain('the catalogue has a scenario "calm-days"');
+    expect(detcdHere('run', taken).err).toContain('there is a built-in scenario "calm-days"');
     const lonely = mkdtempSync(join(tmpdir(), 'detcd-lonely-'));
     try {
-      expect(detcdHere('run', writeJavaScript(lonely)).err).toContain('Install detcd beside it');
+      expect(detcdHere('run', writeJavaScript(lonely)).err).toContain('Install detcd in that project');
     } finally {
       rmSync(lonely, { recursive: true });
     }
   });
 
-  it('is checked field by field; all of the catalogue are right', () => {
+  it('is validated field by field, and all built-in scenarios are valid', () => {
     for (const scenario of allScenarios) expect(completeScenario(scenario, 'a.ts')).toBe(scenario);
     const [sound] = catalogue;
     const cases: readonly (readonly [object, string])[] = [
@@ -144,7 +144,7 @@ describe('a scenario of a person', () => {
       [{ sometimes: [{ when: 1 }] }, 'expected `sometimes[0].goal` to be a string, found undefined.'],
       [{ check: 3 }, 'expected `check` to be a plain function'],
     ];
-    for (const [change, sentence] of cases)
-      expect(() => completeScenario({ ...sound, ...change }, 'a.ts')).toThrow(sentence);
+    for (const [change, message] of cases)
+      expect(() => completeScenario({ ...sound, ...change }, 'a.ts')).toThrow(message);
   });
 });

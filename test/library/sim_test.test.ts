@@ -32,7 +32,7 @@ let folder = '';
 let testPath = '';
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-simtest-'));
-  testPath = join(folder, 'story.test.ts');
+  testPath = join(folder, 'store.test.ts');
   started.length = 0;
 });
 afterEach(() => {
@@ -62,7 +62,7 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 3, finds: ({ fields }) => fields['text'] === 'there was a three' })).toBe(
       '',
     );
-    expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe('no seed of 2 found scenario/check');
+    expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe('none of 2 seeds found scenario/check');
     expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*timeline: /);
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
@@ -88,13 +88,13 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 0 })).toContain('there was a three');
   });
 
-  it('stops at the first failure, says how to do it again, and keeps the seed', async () => {
+  it('stops at the first failure, prints how to reproduce it, and saves the seed', async () => {
     const message = await failureOf({ seeds: 10 });
     expect(started).toEqual(['1', '2', '3']);
     expect(message).toContain('picky seed 3: scenario/check: there was a three');
-    expect(message).toMatch(/again: DETCD_SEED=3 npx vitest run .*story\.test\.ts -t 'all is well'/);
+    expect(message).toMatch(/reproduce: DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
     expect(message).not.toContain('npx detcd run');
-    expect(corpusPath(testPath)).toBe(join(folder, 'testdata', 'story.seeds.json'));
+    expect(corpusPath(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
     expect(JSON.parse(readFileSync(corpusPath(testPath), 'utf8'))).toEqual({ 'all is well': ['3'] });
   });
 
@@ -121,12 +121,12 @@ describe('simTest', () => {
   });
 
   it('demands that some seed reaches each goal', async () => {
-    expect(await failureOf({ seeds: 2, goals: true })).toBe('no seed of 2 reached this goal: a seven');
+    expect(await failureOf({ seeds: 2, goals: true })).toBe('none of 2 seeds reached this goal: a seven');
     expect(await failureOf({ seeds: 2, from: 6, goals: true })).toBe('');
     expect(await failureOf({ seeds: 9, from: 14, goals: true })).toBe('');
   });
 
-  it('prints the line of `detcd run` for what that can run, and finds a planted bug', async () => {
+  it('finds an injected bug, and prints a `detcd run` command for a built-in scenario', async () => {
     const powerFailure = findScenario('power-failure') as Scenario;
     const sizes = { members: 3, clients: 3, durationMs: 8000 };
     const message = await failureOf({ seeds: 5, bugs: ['respond-before-fsync'], ...sizes }, powerFailure);
@@ -135,25 +135,25 @@ describe('simTest', () => {
     );
   });
 
-  it('tells of a run that throws', async () => {
+  it('reports a run that throws', async () => {
     const throws: Scenario = {
       ...picky,
-      *nemesis(story) {
-        yield* story.sleep(1);
-        throw new Error('my own mistake');
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1);
+        throw new Error('a bug in the nemesis');
       },
     };
-    expect(await failureOf({ seeds: 1 }, throws)).toContain('my own mistake');
+    expect(await failureOf({ seeds: 1 }, throws)).toContain('a bug in the nemesis');
   });
 
-  it('refuses what is no corpus and what is no scenario', async () => {
+  it('rejects an invalid corpus, scenario or option', async () => {
     mkdirSync(join(folder, 'testdata'));
     writeFileSync(corpusPath(testPath), '{"all is well": [7]}');
     expect(await failureOf({ seeds: 1 })).toMatch(
-      /story\.seeds\.json: expected .*all is well.* to be a string, found 7/,
+      /store\.seeds\.json: expected .*all is well.* to be a string, found 7/,
     );
     writeFileSync(corpusPath(testPath), '{');
-    expect(await failureOf({ seeds: 1 })).toMatch(/story\.seeds\.json: expected JSON/);
+    expect(await failureOf({ seeds: 1 })).toMatch(/store\.seeds\.json: expected JSON/);
     expect(() => simTest('x', { seeds: 1 }, { ...picky, clients: -1 })).toThrow(/expected `clients`/);
     expect(() => simTest('x', { seeds: 1.5 }, picky)).toThrow(/expected `seeds` to be a whole number/);
   });

@@ -21,7 +21,7 @@ export default {
   durationMs: 3000,
   *workload(client) {
     yield* client.sleep(100);
-    yield* client.ask(1, 'ping');
+    yield* client.request(1, 'ping');
   },
   *nemesis(nemesis) {
     yield* nemesis.sleep(500);
@@ -74,7 +74,7 @@ it('so does `detcd shrink`, with the fault that causes it', () => {
     '--json',
   );
   expect(code).toBe(0);
-  const { violation, after } = JSON.parse(out) as { violation: object; after: { faultSchedule: number } };
+  const { violation, after } = JSON.parse(out) as { violation: object; after: { faults: number } };
   expect(violation).toMatchObject({ location: { file: 'two_bugs.mjs', line: 4 } });
-  expect(after.faultSchedule).toBeGreaterThan(0);
+  expect(after.faults).toBeGreaterThan(0);
 });

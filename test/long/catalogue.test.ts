@@ -7,9 +7,9 @@ import { testSeed } from '../seed.ts';
 /** Runs continue past `least` only while a goal is unreached. `most` is high so that any first seed will do. */
 const seeds = { least: 8, most: 300 };
 
-function shown({ scenario, seed, verdict }: RunInfo): string {
+function describeFailure({ scenario, seed, verdict }: RunInfo): string {
   const first =
-    verdict.violations[0]?.message ?? verdict.checks.find(({ status }) => status !== 'passed')?.id;
+    verdict.violations[0]?.message ?? verdict.checks.find(({ status }) => status === 'unknown')?.id;
   return `${scenario} seed ${seed}: ${first ?? ''}`;
 }
 
@@ -22,30 +22,30 @@ describe(`at least ${seeds.least} seeds of every scenario`, () => {
       for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);
       infos.push(info);
     }
-    expect(infos.filter(({ verdict }) => !verdict.passed).map(shown)).toEqual([]);
+    expect(infos.filter(({ verdict }) => !verdict.passed).map(describeFailure)).toEqual([]);
     expect(new Set(infos.map(({ digest }) => digest)).size).toBe(infos.length);
     expect([...missed]).toEqual([]);
   });
 });
 
 describe('the canary', () => {
-  it('respond-before-fsync is found within 50 seeds, and the red run replays red', () => {
+  it('respond-before-fsync is found within 50 seeds, and the failing run replays', () => {
     const scenario = catalogue.find(({ name }) => name === 'majority-crash');
     if (scenario === undefined) throw new Error('the catalogue lacks majority-crash');
     const bugs = ['respond-before-fsync'] as const;
-    const red: RunInfo[] = [];
+    const failures: RunInfo[] = [];
     const namesClient = ({ verdict }: RunInfo): boolean =>
       verdict.violations.some(({ message }) => /by c\d+ /.test(message));
-    for (let seed = 1; seed <= 50 && !red.some(namesClient); seed++) {
+    for (let seed = 1; seed <= 50 && !failures.some(namesClient); seed++) {
       const { info } = runScenario({ scenario, seed: String(seed), bugs });
-      if (!info.verdict.passed) red.push(info);
+      if (!info.verdict.passed) failures.push(info);
     }
-    expect(red.length).toBeGreaterThan(0);
-    const [first] = red;
+    expect(failures.length).toBeGreaterThan(0);
+    const [first] = failures;
     if (first === undefined) return;
-    const again = runScenario({ scenario, seed: first.seed, bugs, faultSchedule: first.faultSchedule }).info;
-    expect(again.digest).toBe(first.digest);
-    expect(again.verdict.passed).toBe(false);
-    expect(red.some(namesClient)).toBe(true);
+    const replayed = runScenario({ scenario, seed: first.seed, bugs, faultSchedule: first.faultSchedule }).info;
+    expect(replayed.digest).toBe(first.digest);
+    expect(replayed.verdict.passed).toBe(false);
+    expect(failures.some(namesClient)).toBe(true);
   });
 });

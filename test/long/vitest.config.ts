@@ -8,14 +8,14 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-/** The long ones, and the properties of `npm test`, which are tried more often here: what takes its count from runs.ts. */
+/** The long tests, plus the property tests that take their case count from runs.ts, which is higher here. */
 const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path.replaceAll(sep, '/')}`)
-  // Those that a real etcd judges have a step of their own, where files come one at a time.
+  // Oracle tests have their own suite, which runs one file at a time.
   .filter((path) => path.endsWith('.test.ts') && !path.endsWith('.oracle.test.ts'))
   .filter((path) => /^test\/long\/|\.long\./.test(path) || /from '(\.\.\/)+runs\.ts'/.test(read(path)));
 
-/** The catalogue takes longest by far: begun last, it would run alone. */
+/** Starts the catalogue test first. It is by far the longest, and would otherwise finish alone. */
 class CatalogueFirst extends BaseSequencer {
   override async sort(all: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => (moduleId.includes('long/catalogue') ? 0 : 1);
@@ -23,7 +23,7 @@ class CatalogueFirst extends BaseSequencer {
   }
 }
 
-/** Checks that take minutes: `npm run test:long`. */
+/** The tests that take minutes: `npm run test:long`. */
 export default withCompiled({
   root,
   test: {

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { capacity, multiraftStories } from '../../scenarios/models/multiraft_stories.ts';
+import { capacity, multiraftScenarios } from '../../scenarios/models/multiraft_scenarios.ts';
 import { applyCommand, type Range, splitOff } from '../../scenarios/models/percolator.ts';
 import { isThorough, runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
-it.each(multiraftStories)(
-  '$name keeps what it promises; only snapshot isolation shows write skew',
+it.each(multiraftScenarios)(
+  '$name keeps its guarantees, and shows write skew only under snapshot isolation',
   (scenario) => {
     const infos = Array.from(
       { length: runs(1, 12) },
@@ -23,12 +23,12 @@ it.each(multiraftStories)(
     expect(lost?.detail?.message ?? '').toMatch(
       scenario.name === 'multiraft-write-skew' ? /^G2-item: / : /^$/,
     );
-    // The page opens it, though clients were crashed.
+    // The viewer must accept the run file, even though it contains client crashes.
     for (const info of infos) builtInFaults.checkRecorded(info);
   },
 );
 
-it('the first record of a transaction stays, also through a split', () => {
+it('a transaction’s first record is final, even across a split', () => {
   const first: Range = { start: '', end: null, clock: 0, cells: {} };
   const at = { key: 'k', startTs: 7 };
   const prewrite = { op: 'prewrite', ...at, primary: 'k', value: 1 } as const;
@@ -41,7 +41,7 @@ it('the first record of a transaction stays, also through a split', () => {
   expect(applyCommand(range, { op: 'get', key: 'k', startTs: 10 })).toEqual({});
 });
 
-it.runIf(isThorough)('twelve stores write more as many groups than as one, and less in transactions', () => {
+it.runIf(isThorough)('twelve stores write faster with many groups than with one, and slower with transactions', () => {
   const [, one = 0, many = 0, inTransactions = 0] = [...capacity.rows(['1'], 12)].flat().map(Number);
   expect(many).toBeGreaterThan(2 * one);
   expect(inTransactions).toBeGreaterThan(0);

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { suspicionMs } from '../../scenarios/models/swim.ts';
-import { swimStories } from '../../scenarios/models/swim_stories.ts';
+import { swimScenarios } from '../../scenarios/models/swim_scenarios.ts';
 import { detcdHere } from '../cli/run_here.ts';
 import { isThorough, runs } from '../runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
 const seeds = Array.from({ length: runs(1, 100) }, (_, i) => String(i + 1));
 
-describe('membership by gossip keeps its promises', () => {
-  it.each(swimStories)('$name', (scenario) => {
+describe('gossip membership keeps its guarantees', () => {
+  it.each(swimScenarios)('$name', (scenario) => {
     const reached = new Set<string>();
     for (const seed of seeds) {
       const { info } = runScenario({ scenario, seed });
@@ -19,7 +19,7 @@ describe('membership by gossip keeps its promises', () => {
   });
 });
 
-it('a suspicion lasts longer among more machines, and less when others share it', () => {
+it('the suspicion timeout grows with the cluster size and shrinks with confirmations', () => {
   const seconds = [3, 10, 100].map((machines) =>
     [0, 1, 2].map((shared) => suspicionMs(machines, shared) / 1000),
   );
@@ -30,13 +30,13 @@ it('a suspicion lasts longer among more machines, and less when others share it'
   ]);
 });
 
-it.runIf(isThorough)('detcd compare shows gossip beside leases', () => {
+it.runIf(isThorough)('detcd compare shows gossip alongside leases', () => {
   const { out } = detcdHere('compare', 'detection', '--seeds', '1', '--machines', '3');
   const rows = out.split('\n').filter((line) => /^(gossip|etcd)/.test(line));
   expect(rows).toHaveLength(3);
   for (const row of rows) expect(row).toMatch(/ 3 +\d+\.\d s +\d+\.\d s +\d of 4 +\d of 4$/);
 });
 
-it('detcd compare says what it can compare', () => {
+it('detcd compare suggests the closest comparison name', () => {
   expect(detcdHere('compare', 'detecton').err).toContain('Did you mean detection?');
 });

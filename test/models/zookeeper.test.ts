@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { zookeeperStories } from '../../scenarios/models/zookeeper_stories.ts';
+import { zookeeperScenarios } from '../../scenarios/models/zookeeper_scenarios.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { runs } from '../runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
 function run(name: string, seed: number, durationMs = runs(1000, 20_000)): RunInfo {
-  const scenario = zookeeperStories.find((story) => story.name === name);
-  if (scenario === undefined) throw new Error(`no story ${name}`);
+  const scenario = zookeeperScenarios.find((each) => each.name === name);
+  if (scenario === undefined) throw new Error(`no nemesis ${name}`);
   return runScenario({ scenario, seed: String(seed), durationMs }).info;
 }
 
@@ -15,7 +15,7 @@ const broken = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ mes
 const lost = ({ verdict }: RunInfo): string =>
   verdict.checks.find(({ status }) => status === 'not guaranteed')?.detail?.message ?? '';
 
-describe('ZooKeeper keeps what it promises', () => {
+describe('ZooKeeper keeps its guarantees', () => {
   it.each(['zookeeper', 'zookeeper-power', 'zookeeper-lock'])('%s', (name) => {
     for (const seed of seeds(runs(1, 25))) {
       const info = run(name, seed);
@@ -24,19 +24,19 @@ describe('ZooKeeper keeps what it promises', () => {
   });
 });
 
-describe('what ZooKeeper does not promise is found, and told in words', () => {
+describe('anomalies that ZooKeeper allows are found and reported', () => {
   it.each([
     [
       'zookeeper-reads',
       /stale, which is legal: at \S+ m?s c\d read \/a as of \d+\.\d+, though \d+\.\d+ had been/,
     ],
-    ['zookeeper-watches', /was told once of a change, and at \S+ m?s read version \d+/],
+    ['zookeeper-watches', /received one event, and at \S+ m?s read version \d+/],
     ['zookeeper-lock-herd', /^a herd: each of \d+ releases woke [4-7]\.\d clients/],
-  ])('%s', (name, sentence) => {
-    expect(seeds(20).some((seed) => sentence.test(lost(run(name, seed))))).toBe(true);
+  ])('%s', (name, pattern) => {
+    expect(seeds(20).some((seed) => pattern.test(lost(run(name, seed))))).toBe(true);
   });
 
-  it('sync before a read ends stale reads, nearly always', () => {
+  it('a sync before each read prevents almost all stale reads', () => {
     const stale = seeds(runs(1, 100)).filter((seed) => lost(run('zookeeper-sync-reads', seed)) !== '');
     expect(stale.length).toBeLessThanOrEqual(runs(0, 10));
   });

@@ -1,8 +1,9 @@
 /**
- * `npm run mutants`: how many mistakes that nobody planted does the simulator find? (docs/concepts/bug-finding.md)
+ * `npm run mutants`: mutation testing of the simulator. It measures how many mutants of core the swarm
+ * detects (docs/concepts/bug-finding.md).
  *
- *     survey     the swarm's runs without a mistake, noting in which of them each mistake would have changed something
- *     trial      one mistake switched on, in some of those runs, until a check breaks
+ *     survey   runs the swarm unmutated, and records which runs each mutant would affect
+ *     trial    enables one mutant in some of those runs, until a check fails
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,14 +14,14 @@ import { CommanderError } from 'commander';
 import { integer } from '../../cli/shared/flags.ts';
 import { CliCommand, print } from '../../cli/shared/command.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { afterRunning } from '../../sim/api/swarm_runs.ts';
-import { buildProgram, byHand, draw, type Mistake, rooms, withSwitches } from './mistakes.ts';
-import type { Ran, Run } from './runner.ts';
+import { setActiveTimeout } from '../../sim/api/swarm_runs.ts';
+import { buildProgram, byHand, draw, type Mutant, mutatedDirectories, withSwitches } from './mutants.ts';
+import type { MutantRunResult, Run } from './runner.ts';
 
 const positive = integer(1, 100_000);
 const commandLine = new CliCommand('npm run mutants --')
   .description('Mutates core, and reports which mutants the swarm finds.')
-  .argument('[WORDS...]', 'only directories or hand-made mutants with one of these in their path or name')
+  .argument('[FILTER...]', 'only directories or hand-made mutants with one of these in their path or name')
   .option('--by-hand', 'the mutants of test/mutants/by_hand.json instead of a sample')
   .option('--sample <N>', 'mutants to draw', positive, 300)
   .option('--seed <S>', 'the seed of the sample', '1')
@@ -43,7 +44,7 @@ type Flags = Record<'sample' | 'runs' | 'tries' | 'jobs', number> & {
 
 const runMsMax = 60_000;
 
-/** A process for each mistake: runs share what they have worked out, and none is to meet another mistake's. */
+/** Runs one mutant in its own process, because runs share caches that another mutant must not see. */
 class Runner {
   private readonly child: ChildProcess;
 
@@ -51,61 +52,61 @@ class Runner {
     this.child = fork(program, [String(id)], { execArgv: ['--max-old-space-size=1500'], stdio: 'ignore' });
   }
 
-  run(run: Run): Promise<Ran> {
+  run(run: Run): Promise<MutantRunResult> {
     return new Promise((resolve) => {
-      const end = (ran: Ran): void => {
+      const end = (ran: MutantRunResult): void => {
         stopWaiting();
         this.child.removeAllListeners('message').removeAllListeners('exit');
         resolve(ran);
       };
       const lose = (check: string) => () => end({ check, digest: '', reached: [], differed: [], surely: [] });
-      const stopWaiting = afterRunning(runMsMax, lose('run/terminates'));
+      const stopWaiting = setActiveTimeout(runMsMax, lose('run/terminates'));
       this.child.on('message', end).on('exit', lose('run/no-exception')).send(run);
     });
   }
 
-  /** Until one is red, or `goesOn` says no. */
-  async runAll(runs: readonly Run[], goesOn?: (soFar: readonly Ran[]) => boolean): Promise<Ran[]> {
-    const all: Ran[] = [];
+  /** Runs in order until a run fails or `shouldContinue` returns false. */
+  async runAll(runs: readonly Run[], shouldContinue?: (soFar: readonly MutantRunResult[]) => boolean): Promise<MutantRunResult[]> {
+    const all: MutantRunResult[] = [];
     for (const run of runs) {
       all.push(await this.run(run));
-      if (all.at(-1)?.check !== null || goesOn?.(all) === false) break;
+      if (all.at(-1)?.check !== null || shouldContinue?.(all) === false) break;
     }
     this.child.kill('SIGKILL');
     return all;
   }
 }
 
-/** As a swarm makes them: each seed by every story before the next. */
+/** Lists runs in swarm order: every scenario with one seed before the next seed. */
 function firstRuns(count: number, prefix?: string): Run[] {
-  const stories = prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
+  const scenarios = prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
   return Array.from({ length: count }, (_, at) => ({
-    scenario: stories[at % stories.length]?.name ?? '',
-    seed: String(1 + Math.floor(at / stories.length)),
+    scenario: scenarios[at % scenarios.length]?.name ?? '',
+    seed: String(1 + Math.floor(at / scenarios.length)),
   }));
 }
 
-/** `unseen`: a run went another way, and no check minded. */
-const fates = ['found', 'unseen', 'no difference', 'never reached', 'not found'] as const;
-type Fate = (typeof fates)[number];
+/** `unseen` means that a run diverged but no check failed. */
+const outcomes = ['found', 'unseen', 'no difference', 'never reached', 'not found'] as const;
+type MutantOutcome = (typeof outcomes)[number];
 
-const results: { readonly room: string; readonly fate: Fate }[] = [];
+const results: { readonly directory: string; readonly outcome: MutantOutcome }[] = [];
 
-function tell(
-  { name, file, right, mistaken }: Mistake,
+function report(
+  { name, file, original, mutated }: Mutant,
   runs: readonly Run[],
-  ran: readonly Ran[],
-  otherwise: Fate,
+  ran: readonly MutantRunResult[],
+  otherwise: MutantOutcome,
 ): void {
   const [check, last] = [ran.at(-1)?.check ?? null, runs[ran.length - 1]];
   const short = (code: string): string => code.replaceAll(/\s+/g, ' ').slice(0, 90);
-  const fate = check === null ? otherwise : 'found';
+  const outcome = check === null ? otherwise : 'found';
   const how =
     check === null
-      ? `${short(right)}  =>  ${short(mistaken)}`
+      ? `${short(original)}  =>  ${short(mutated)}`
       : `by "${check}" in run ${ran.length} (${last?.scenario} ${last?.seed})`;
-  results.push({ room: dirname(file), fate });
-  print(`${fate.padEnd(14)}${name}  ${how}`);
+  results.push({ directory: dirname(file), outcome });
+  print(`${outcome.padEnd(14)}${name}  ${how}`);
 }
 
 async function inParallel<Item>(
@@ -126,13 +127,13 @@ interface Campaign {
   readonly jobs: number;
 }
 
-async function tryByHand(mistakes: readonly Mistake[], campaign: Campaign): Promise<void> {
-  await inParallel(mistakes, campaign.jobs, async (mistake) => {
+async function tryByHand(mutants: readonly Mutant[], campaign: Campaign): Promise<void> {
+  await inParallel(mutants, campaign.jobs, async (mutant) => {
     const change = (file: string, source: string): string =>
-      file === mistake.file ? source.replace(mistake.right, () => mistake.mistaken) : source;
-    const program = await buildProgram(join(campaign.folder, mistake.name), change);
-    const runs = firstRuns(campaign.runs, mistake.stories);
-    tell(mistake, runs, await new Runner(program, -1).runAll(runs), 'not found');
+      file === mutant.file ? source.replace(mutant.original, () => mutant.mutated) : source;
+    const program = await buildProgram(join(campaign.folder, mutant.name), change);
+    const runs = firstRuns(campaign.runs, mutant.scenarioPrefix);
+    report(mutant, runs, await new Runner(program, -1).runAll(runs), 'not found');
   });
 }
 
@@ -148,20 +149,20 @@ async function trySample(
     run: all[at] as Run,
     times: new Map(ran.differed),
   }));
-  const red = survey.find(({ check }) => check !== null);
-  if (red !== undefined)
-    throw new UsageError(`${red.run.scenario} ${red.run.seed} is red without a mistake: ${red.check}`);
-  await inParallel(drawn, campaign.jobs, async (mistake, id) => {
+  const failing = survey.find(({ check }) => check !== null);
+  if (failing !== undefined)
+    throw new UsageError(`${failing.run.scenario} ${failing.run.seed} fails without any mutant: ${failing.check}`);
+  await inParallel(drawn, campaign.jobs, async (mutant, id) => {
     const sure = survey.filter(({ surely }) => surely.includes(id));
-    // From the runs that meet it most to those that meet it least, evenly.
-    const meeting = (sure.length > 0 ? sure : survey)
+    // Sample evenly, from the runs that hit the mutant most to those that hit it least.
+    const affected = (sure.length > 0 ? sure : survey)
       .filter(({ times }) => times.has(id))
       .sort((a, b) => (b.times.get(id) ?? 0) - (a.times.get(id) ?? 0));
-    const chosen = meeting.filter((_, at) => (at * tries) % meeting.length < tries);
-    // Often only one story has the check that would object.
-    for (const each of meeting)
+    const chosen = affected.filter((_, at) => (at * tries) % affected.length < tries);
+    // Add one run of every other scenario, since often only one scenario has the relevant check.
+    for (const each of affected)
       if (!chosen.some(({ run }) => run.scenario === each.run.scenario)) chosen.push(each);
-    const differs = (ran: readonly Ran[]): boolean =>
+    const differs = (ran: readonly MutantRunResult[]): boolean =>
       ran.some(({ digest }, at) => digest !== chosen[at]?.digest);
     const runs = chosen.map(({ run }) => run);
     const ran =
@@ -169,7 +170,7 @@ async function trySample(
         ? []
         : await new Runner(program, id).runAll(runs, (soFar) => soFar.length < tries || differs(soFar));
     const same = survey.some(({ reached }) => reached.includes(id)) ? 'no difference' : 'never reached';
-    tell(mistake, runs, ran, differs(ran) ? 'unseen' : same);
+    report(mutant, runs, ran, differs(ran) ? 'unseen' : same);
   });
 }
 
@@ -188,14 +189,14 @@ async function pack(drawn: Awaited<ReturnType<typeof draw>>, folder: string): Pr
 }
 
 function printScore(): void {
-  const columns = fates.filter((each) => each === 'found' || results.some(({ fate }) => fate === each));
+  const columns = outcomes.filter((each) => each === 'found' || results.some(({ outcome }) => outcome === each));
   const line = (name: string, cells: readonly (string | number)[]): void =>
     print(name.padEnd(22) + cells.map((cell) => String(cell).padStart(15)).join(''));
   print('');
   line('', [...columns, 'score']);
-  for (const name of new Set([...rooms, ...results.map(({ room }) => room), 'all'])) {
-    const own = results.filter(({ room }) => room === name || name === 'all');
-    const counts = columns.map((each) => own.filter(({ fate }) => fate === each).length);
+  for (const name of new Set([...mutatedDirectories, ...results.map(({ directory }) => directory), 'all'])) {
+    const own = results.filter(({ directory }) => directory === name || name === 'all');
+    const counts = columns.map((each) => own.filter(({ outcome }) => outcome === each).length);
     if (own.length > 0) line(name, [...counts, `${Math.round((100 * (counts[0] ?? 0)) / own.length)} %`]);
   }
 }
@@ -203,15 +204,15 @@ function printScore(): void {
 async function main(folder: string): Promise<void> {
   const flags = commandLine.parse().opts<Flags>();
   const campaign = { folder, runs: flags.runs, jobs: flags.jobs };
-  const words = commandLine.args;
+  const filters = commandLine.args;
   const chosen = <Item>(items: readonly Item[], nameOf: (item: Item) => string): Item[] => {
     const some = items.filter(
-      (item) => words.length === 0 || words.some((word) => nameOf(item).includes(word)),
+      (item) => filters.length === 0 || filters.some((filter) => nameOf(item).includes(filter)),
     );
     if (some.length > 0) return some;
-    throw new UsageError(`expected a part of a path, such as raft or storage/wal, got "${words.join(' ')}"`);
+    throw new UsageError(`expected a part of a path, such as raft or storage/wal, got "${filters.join(' ')}"`);
   };
-  const sample = () => draw(chosen(rooms, String), flags.sample, flags.seed);
+  const sample = () => draw(chosen(mutatedDirectories, String), flags.sample, flags.seed);
   const out = flags.pack;
   if (out !== undefined) return pack(await sample(), absolute(out));
   if (flags.byHand === true)

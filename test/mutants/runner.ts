@@ -1,4 +1,7 @@
-/** The mutated program: a process with one mistake switched on, or none (-1), that makes the runs which it is told to. */
+/**
+ * The mutated program's entry point. It enables one mutant (-1 for none) and executes the runs that its
+ * parent sends.
+ */
 import { counts } from './switch.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -9,8 +12,8 @@ export interface Run {
   readonly seed: string;
 }
 
-export interface Ran {
-  /** The check that broke; null if none did. */
+export interface MutantRunResult {
+  /** The id of the failed check, or null if the run passed. */
   readonly check: string | null;
   readonly digest: string;
   readonly reached: readonly number[];
@@ -18,7 +21,7 @@ export interface Ran {
   readonly surely: readonly number[];
 }
 
-/** What was worked out while the modules were loaded is part of every run. */
+/** Mutants reached during module loading count for every run. */
 const atStart = structuredClone(counts);
 
 process.on('message', ({ scenario, seed }: Run) => {
@@ -31,5 +34,5 @@ process.on('message', ({ scenario, seed }: Run) => {
     reached: [...counts.reached.keys()],
     differed: [...counts.differed],
     surely: [...counts.surely.keys()],
-  } satisfies Ran);
+  } satisfies MutantRunResult);
 });

@@ -1,4 +1,7 @@
-/** `detcd swarm` behind the switch, and its thread: all that a fleet asks of a build of mutants. */
+/**
+ * `detcd swarm` and its worker thread with the mutant switch loaded. A fleet needs nothing else from a mutant
+ * build.
+ */
 import './switch.ts';
 import { isMainThread } from 'node:worker_threads';
 

@@ -1,6 +1,9 @@
-/** The switch behind which all mistakes of a mutated program stand. It is loaded before anything that asks it. */
+/** The runtime switch that selects the active mutant. It must be loaded before any mutated module. */
 
-/** How often the run under way came to each mistake, how often that might have made a difference there, and how often it surely would. */
+/**
+ * Per mutant, how often the current run reached it, how often it might have differed, and how often it
+ * certainly did.
+ */
 export const counts = {
   reached: new Map<number, number>(),
   differed: new Map<number, number>(),
@@ -14,29 +17,31 @@ function count(counted: Map<number, number>, id: number): void {
 }
 
 const mutation = {
-  /** For code with effects: only one of the two can be run. */
+  /** For code with side effects, where only one version can be run. */
   isOn(id: number): boolean {
     count(counts.reached, id);
     count(counts.differed, id);
     return id === active;
   },
 
-  /** A condition with effects that the mistake makes constant. */
-  beside(id: number, right: unknown, constant: boolean): unknown {
-    if (Boolean(right) !== constant) count(counts.surely, id);
-    return right;
+  /**
+   * For a condition with side effects that the mutant replaces with a constant. Counts when the two differ.
+   */
+  compare(id: number, original: unknown, constant: boolean): unknown {
+    if (Boolean(original) !== constant) count(counts.surely, id);
+    return original;
   },
 
-  /** For code without: both are worked out, and compared (weak mutation: Howden 1982). */
-  choose(id: number, right: unknown, mistaken: () => unknown): unknown {
-    if (active >= 0) return id === active ? mistaken() : right;
+  /** For side-effect-free code: evaluates and compares both versions (weak mutation, Howden 1982). */
+  choose(id: number, original: unknown, mutated: () => unknown): unknown {
+    if (active >= 0) return id === active ? mutated() : original;
     count(counts.reached, id);
     try {
-      if (counts.differed.has(id) || mistaken() !== right) count(counts.differed, id);
+      if (counts.differed.has(id) || mutated() !== original) count(counts.differed, id);
     } catch {
       count(counts.differed, id);
     }
-    return right;
+    return original;
   },
 };
 

@@ -1,6 +1,6 @@
 /**
- * What is done with a committed request whose user has lost the right to it since it was proposed. Nobody can time that from outside, so the
- * proposals are forged: a member takes them from whoever reaches its address.
+ * Tests how a committed request is applied if its user's permissions changed after it was proposed. Clients
+ * cannot time that race, so the test forges proposals through the peer URL.
  */
 import { describe, expect, it } from 'vitest';
 import type { RequestOp, TxnRequest } from '../../core/api/kv.ts';
@@ -14,7 +14,7 @@ import { WideIds } from '../../core/serve/config/member_config.ts';
 import { headersOf } from '../../core/serve/peers/dialer.ts';
 import { encodePeerMessage } from '../../core/serve/peers/streams.ts';
 import { hasEtcd, withEtcd } from '../etcd_process.ts';
-import { withDetcd } from '../serve/server/detcd_here.ts';
+import { withDetcd } from '../serve/server/in_process_detcd.ts';
 import { freePort } from '../free_port.ts';
 
 const put = (key: string, more: object = {}): RequestOp => ({
@@ -25,18 +25,21 @@ const txn = (parts: Partial<TxnRequest>): RequestOp => ({
   kind: 'txn',
   txn: { compare: [], success: [], failure: [], ...parts },
 });
-const ask = (key: string): TxnRequest['compare'] => [
+const compareVersion = (key: string): TxnRequest['compare'] => [
   { target: 'VERSION', result: 'LESS', version: 9, key: text(key) },
 ];
 
-/** By the key that it puts if it is done. alice may write, but not read, from w to x, and lease 7 holds a key that is not hers. */
+/**
+ * Requests by the key that they write if applied. alice can write but not read [w, x). Lease 7 is attached to
+ * a key outside that range.
+ */
 const requests: Readonly<Record<string, RequestOp>> = {
   w1: put('w1'),
   w2: txn({ success: [put('w2')] }),
   w3: txn({ success: [txn({ success: [put('w3')] })] }),
   w4: txn({ success: [put('w4', { prev_kv: true })] }),
   w5: txn({ success: [put('w5', { lease: 7n })] }),
-  w6: txn({ compare: ask('w6'), success: [txn({ success: [put('w6')] })] }),
+  w6: txn({ compare: compareVersion('w6'), success: [txn({ success: [put('w6')] })] }),
   w7: put('w7', { prev_kv: true }),
   w8: put('w8', { lease: 7n }),
   b1: txn({ success: [put('b1')] }),
@@ -44,7 +47,7 @@ const requests: Readonly<Record<string, RequestOp>> = {
   b3: txn({ success: [put('w9'), txn({ success: [put('b3')] })] }),
 };
 
-/** The keys that are there after alice's requests, proposed before her rights changed last, or after it. */
+/** Returns the keys that alice's requests wrote. `isLate` proposes them with a stale auth revision. */
 async function keysDone(url: string, peerUrl: string, isLate: boolean): Promise<readonly string[]> {
   const call = async (path: string, body: object, token = ''): Promise<Record<string, never>> => {
     const headers = token === '' ? {} : { authorization: token };
@@ -66,17 +69,17 @@ async function keysDone(url: string, peerUrl: string, isLate: boolean): Promise<
   const perm = { permType: 'WRITE', key: key('w'), range_end: key('x') };
   await call('auth/role/grant', { name: 'alice', perm });
   await call('auth/enable', {});
-  // It began with 1, and each of the seven changes counted.
+  // The auth revision starts at 1, and each of the seven changes increments it.
   const auth_revision = isLate ? 7 : 8;
-  const told = await fetch(`${peerUrl}/members`);
-  const [ids, stranger] = [new WideIds(), 5 as NodeId];
-  const to = ids.local(BigInt(/"id":(\d+)/.exec(await told.text())?.[1] ?? 0));
-  const clusterId = BigInt(`0x${told.headers.get('x-etcd-cluster-id') ?? ''}`);
-  const headers = headersOf({ id: stranger, clusterId, ids, peerUrls: [] });
+  const membersResponse = await fetch(`${peerUrl}/members`);
+  const [ids, outsider] = [new WideIds(), 5 as NodeId];
+  const to = ids.local(BigInt(/"id":(\d+)/.exec(await membersResponse.text())?.[1] ?? 0));
+  const clusterId = BigInt(`0x${membersResponse.headers.get('x-etcd-cluster-id') ?? ''}`);
+  const headers = headersOf({ id: outsider, clusterId, ids, peerUrls: [] });
   for (const [i, request] of Object.values(requests).entries()) {
     const header = { ID: 1000 + i, username: 'alice' as ByteString, auth_revision, as34: true };
     const entry = makeEntry(0, 0, 0, encodeRaftRequest({ header, request }));
-    const body = encodePeerMessage(makeProp(to, stranger, [entry]), ids);
+    const body = encodePeerMessage(makeProp(to, outsider, [entry]), ids);
     expect((await fetch(`${peerUrl}/raft`, { method: 'POST', headers, body })).status).toBe(204);
   }
   const { token } = await call('auth/authenticate', { name: 'root', password: 'pw' });
@@ -84,9 +87,9 @@ async function keysDone(url: string, peerUrl: string, isLate: boolean): Promise<
   return (kvs as { key: string }[]).map((kv) => atob(kv.key)).filter((name) => name in requests);
 }
 
-describe.skipIf(!hasEtcd)('a committed request of a user', () => {
+describe.skipIf(!hasEtcd)('a user’s committed request', () => {
   it.each([false, true])(
-    'is done as in a real etcd 3.4; proposed before a change of rights: %s',
+    'is applied as in a real etcd 3.4 (proposed before a permission change: %s)',
     async (isLate) => {
       const peerUrl = `http://127.0.0.1:${await freePort()}`;
       const args = [`--listen-peer-urls=${peerUrl}`];

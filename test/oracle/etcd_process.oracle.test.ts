@@ -11,8 +11,8 @@ async function valueIn(etcd: EtcdProcess): Promise<unknown> {
   return (kvs as readonly { readonly value: string }[])[0]?.value;
 }
 
-describe.runIf(hasEtcd)('a real etcd, as tests start it', () => {
-  it('has ports and a directory of its own, which goes with it, also after a kill', async () => {
+describe.runIf(hasEtcd)('EtcdProcess', () => {
+  it('has its own ports and directory, and removes the directory even after a kill', async () => {
     const several = await Promise.all([1, 2, 3].map(() => EtcdProcess.start()));
     for (const [i, etcd] of several.entries()) await etcd.call('kv/put', { key, value: btoa(`${i}`) });
     for (const [i, etcd] of several.entries()) expect(await valueIn(etcd)).toBe(btoa(`${i}`));
@@ -24,7 +24,7 @@ describe.runIf(hasEtcd)('a real etcd, as tests start it', () => {
     }
   });
 
-  it('starts again on a directory, and leaves it there', async () => {
+  it('restarts on an existing directory and keeps it', async () => {
     await withEtcd({}, async (first) => {
       await first.call('kv/put', { key, value: btoa('kept') });
       await first.stop();
@@ -35,25 +35,25 @@ describe.runIf(hasEtcd)('a real etcd, as tests start it', () => {
     });
   });
 
-  it('says why it does not start, and leaves nothing behind', async () => {
+  it('reports why it failed to start and cleans up', async () => {
     for (const [options, reason] of [
       [{ args: ['--snapshot-count=many'] }, 'snapshot-count'],
       [{ snapshot: new Uint8Array(5000) }, 'snapshot restore'],
     ] as const) {
-      const told = await EtcdProcess.start(options).then(() => '', String);
-      expect(told).toContain(reason);
-      const [directory] = /\/\S*detcd-etcd-\w+/.exec(told) ?? ['.'];
+      const message = await EtcdProcess.start(options).then(() => '', String);
+      expect(message).toContain(reason);
+      const [directory] = /\/\S*detcd-etcd-\w+/.exec(message) ?? ['.'];
       expect(existsSync(directory), directory).toBe(false);
     }
   });
 
-  it('goes, with its directory, when whoever started it is gone', async () => {
+  it('is killed and its directory removed when the parent process dies', async () => {
     const directory = scratchDirectory();
     const child = spawn('sleep', ['60']);
     const gone = new Promise((resolve) => child.once('exit', (_code, signal) => resolve(signal)));
     const guard = guardOf(child, directory);
     const ended = new Promise((resolve) => guard.once('exit', resolve));
-    // What the system does with the pipe of a process that ends.
+    // The OS closes this pipe when the parent exits.
     guard.stdin?.destroy();
     expect(await gone).toBe('SIGKILL');
     await ended;

@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { withCompiled } from '../compiled.ts';
 import '../etcd_process.ts';
 
-/** Tests that a real etcd judges for more than a second: `npm run test:oracle`. */
+/** Slow tests that use a real etcd as the oracle: `npm run test:oracle`. */
 export default withCompiled({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {
@@ -11,7 +11,7 @@ export default withCompiled({
     testTimeout: 120_000,
     hookTimeout: 60_000,
     isolate: false,
-    // One file at a time: who is slowed down by a neighbour elects another leader.
+    // Run one file at a time, because CPU contention causes spurious elections.
     maxWorkers: 1,
   },
 });

@@ -1,16 +1,19 @@
 /**
- * Every block of every document, in its order, as a reader would take it: README.md and CONTRIBUTING.md in a fresh clone, the others in a
- * project that has the packed package.
+ * Executes every code block of every document in order, as a reader would. README.md and CONTRIBUTING.md run
+ * in a fresh clone, and the others in a project that has installed the packed package.
  *
- *     ts, js       a file, named by its first line. TypeScript must hold under `strict` and `nodenext`; what nothing else names is run
- *     sh           commands. They exit with 0; with 1 if their comment begins with "red", with 3 if with "undecided"
- *     console      commands behind `$ `, and lines of their output: these must come, but for their numbers and what `...` leaves out
- *     text         is only read
+ *     ts, js    A file, named by its first line. TypeScript must compile under `strict` and `nodenext`.
+ *               A file that the document mentions only once is also run.
+ *     sh        Commands. They must exit with 0, or with 1 after `# fails` and 3 after `# inconclusive`.
+ *     console   Commands after `$ `, with expected output lines. Numbers and `...` match anything.
+ *     text      Not executed.
  *
- * A command that shows no output gets fewer seeds and less time. npm scripts that a test tier runs are left to it.
+ * A command without expected output gets fewer seeds and less time. npm scripts that a test tier runs are
+ * skipped.
  *
- * In running text, an `npx detcd ...` is run after the document's blocks. Any other command there needs a line that is run and has its words, with
- * anything for placeholders and numbers: in a block, in a test tier or in instances.ts, which also says what is not run, and why.
+ * An inline `npx detcd ...` runs after the document's blocks. Any other inline command must match a line that
+ * is run: in a block, in a test tier or in instances.ts. That file also lists the commands that are not run,
+ * with reasons.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -26,10 +29,10 @@ import { equipped, Job, sh, tarball, write } from './installed.ts';
 
 interface Command {
   readonly line: string;
-  /** Null: green or red. */
+  /** The expected exit code. Null accepts 0 and 1. */
   readonly code: number | null;
-  readonly shown: string[];
-  /** It is stopped when it has printed this. */
+  readonly expectedOutput: string[];
+  /** The command is stopped once its output matches this. */
   readonly until?: RegExp;
 }
 
@@ -68,19 +71,19 @@ const isWhole = (mention: string): boolean =>
 function commandsOf(language: string, text: string): Command[] {
   const commands: Command[] = [];
   for (const each of text.replaceAll('\\\n', ' ').trim().split('\n')) {
-    if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.shown.push(each);
+    if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.expectedOutput.push(each);
     else {
       const [line = '', comment = ''] = each.replace(/^\$ /, '').split(/ +# /);
       commands.push({
         line,
-        code: /^red\b/.test(comment)
+        code: /^fails\b/.test(comment)
           ? 1
-          : comment.startsWith('undecided')
+          : comment.startsWith('inconclusive')
             ? 3
             : comment === 'either'
               ? null
               : 0,
-        shown: [],
+        expectedOutput: [],
         ...(comment.startsWith('until ') ? { until: new RegExp(comment.slice('until '.length)) } : {}),
       });
     }
@@ -88,8 +91,8 @@ function commandsOf(language: string, text: string): Command[] {
   return commands;
 }
 
-function shortened({ line, code, shown }: Command): string {
-  if (shown.length > 0) return line;
+function shortened({ line, code, expectedOutput }: Command): string {
+  if (expectedOutput.length > 0) return line;
   const seedsMax = code === 0 || code === null ? 3 : 20;
   return line
     .replace(
@@ -107,7 +110,9 @@ const masked = (text: string): string =>
     .replaceAll(/\s+/g, ' ')
     .trim();
 
-/** What a command that goes on has printed when the next one may come; null for one that ends by itself. */
+/**
+ * Returns the output that shows a long-running command to be ready, or null if the command exits by itself.
+ */
 function readyOf(line: string): RegExp | null {
   if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
   if (line.endsWith('&')) return /^etcd |detcd serve/.test(line) ? /ready to serve client requests/ : /./;
@@ -115,18 +120,18 @@ function readyOf(line: string): RegExp | null {
 }
 
 async function begin(line: string, folder: string, until: RegExp): Promise<void> {
-  // What is stopped does not clear up.
+  // A stopped command leaves its temporary files, so they go into a folder that is removed later.
   const job = new Job(`TMPDIR=${equipped()} ${line}`, folder);
   await job.prints(until).finally(() => job.stop());
 }
 
-/** Some ask etcdctl. */
+/** Returns a document's extra commands from instances.ts. Those that need etcdctl are skipped without it. */
 const instancesOf = (path: string): Command[] => {
   const text = instances[path];
   return text === undefined || (text.includes('etcdctl') && !hasEtcd) ? [] : commandsOf('sh', text);
 };
 
-async function take(command: Command, folder: string, jobs: Job[]): Promise<void> {
+async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
   const line = shortened(command);
   const script = /^npm (?:run )?(\S+)/.exec(line)?.[1];
   if (command.until !== undefined) return begin(line, folder, command.until);
@@ -148,7 +153,7 @@ async function take(command: Command, folder: string, jobs: Job[]): Promise<void
   }
   const { code, output } = await sh(line, folder);
   expect(command.code === null ? [0, 1] : [command.code], `${line}\n${output}`).toContain(code);
-  const missing = command.shown.filter(
+  const missing = command.expectedOutput.filter(
     (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
   );
   expect(missing, `${line}\n${output}`).toEqual([]);
@@ -158,7 +163,7 @@ function folderFor(path: string): string {
   if (!inClone.includes(path)) {
     const folder = join(equipped(), basename(path, '.md'));
     mkdirSync(folder);
-    // Who installs does so in a project of their own.
+    // A document that runs `npm install` gets its own empty project.
     if (read(path).includes('\nnpm install')) {
       write(folder, { 'package.json': '{}' });
       cpSync(tarball(), join(folder, basename(tarball())));
@@ -173,7 +178,7 @@ function folderFor(path: string): string {
   return clone;
 }
 
-async function follow(path: string): Promise<void> {
+async function runDocument(path: string): Promise<void> {
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
@@ -182,11 +187,11 @@ async function follow(path: string): Promise<void> {
         files.push(/^\/\/ (\S+)/.exec(text)?.[1] as string);
         write(folder, { [files.at(-1) as string]: text });
       } else if (language !== 'text')
-        for (const command of commandsOf(language, text)) await take(command, folder, jobs);
+        for (const command of commandsOf(language, text)) await runCommand(command, folder, jobs);
     }
     for (const line of mentionsOf(path).filter(isWhole))
-      await take({ line, code: null, shown: [] }, folder, jobs);
-    for (const command of instancesOf(path)) await take(command, folder, jobs);
+      await runCommand({ line, code: null, expectedOutput: [] }, folder, jobs);
+    for (const command of instancesOf(path)) await runCommand(command, folder, jobs);
   } finally {
     await Promise.all(jobs.map((job) => job.stop()));
   }
@@ -201,7 +206,7 @@ async function follow(path: string): Promise<void> {
     ).toMatchObject({ code: 0 });
 }
 
-it('every block says what it is, and no command stands outside of one', () => {
+it('every block has a known language, and no command is outside a block', () => {
   for (const path of documents) {
     for (const { language, text } of blocksOf(path)) {
       expect(['ts', 'js', 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
@@ -214,7 +219,7 @@ it('every block says what it is, and no command stands outside of one', () => {
   }
 });
 
-it('what running text mentions is there', async () => {
+it('inline commands name existing scripts, files and flags', async () => {
   const mentions = documents.flatMap(mentionsOf);
   const { scripts: known } = JSON.parse(read('package.json')) as { scripts: object };
   const all = (pattern: RegExp): string[] =>
@@ -234,7 +239,7 @@ it('what running text mentions is there', async () => {
   }
 });
 
-/** The words of a mention in their order, with others between them. */
+/** Returns a pattern that matches a line with the inline command's words in order. */
 function patternOf(mention: string): RegExp {
   const words = mention
     .replaceAll(/[[\]]|\.\.\.(?= |$)/g, '')
@@ -249,7 +254,7 @@ function patternOf(mention: string): RegExp {
   return new RegExp(`(?:^| )${words.join(' (?:.* )?')}(?: |$)`);
 }
 
-it('every command in running text is run, or it is said why not', () => {
+it('every inline command is run, or is listed with a reason', () => {
   const mentions = [...new Set(documents.flatMap(mentionsOf))];
   const blocks = documents
     .flatMap(blocksOf)
@@ -289,23 +294,23 @@ const toFollow = documents.filter(
     blocksOf(path).some(({ language }) => language !== 'text'),
 );
 
-/** Those of one group share the clone, or etcd's ports. */
+/** The documents of a group share the clone or etcd's ports, so they run one after another. */
 const inTurn = [inClone, toFollow.filter(serves)];
 
 for (const group of inTurn)
   it.concurrent(group.join(', '), { timeout: 600_000 }, async () => {
-    for (const path of group) await follow(path);
+    for (const path of group) await runDocument(path);
   });
-it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) => follow(path));
+it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) => runDocument(path));
 
 const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the scripts run');
 
-it.runIf(hasEtcd && hasPostgres && hasChromium).concurrent('the scripts that measure', async () => {
+it.runIf(hasEtcd && hasPostgres && hasChromium).concurrent('the benchmark scripts run', async () => {
   const [first, ...others] = commandsOf('sh', scripts) as [Command, ...Command[]];
-  // The first builds what is stale: no two may do so at once.
-  await take(first, root, []);
+  // The first script rebuilds stale output, which two processes must not do at once.
+  await runCommand(first, root, []);
   const rest = async (): Promise<void> => {
-    for (const command of others) await take(command, root, []);
+    for (const command of others) await runCommand(command, root, []);
   };
-  await Promise.all([take({ line: waitingScript, code: 0, shown: [] }, root, []), rest()]);
+  await Promise.all([runCommand({ line: waitingScript, code: 0, expectedOutput: [] }, root, []), rest()]);
 });

@@ -1,4 +1,7 @@
-/** The tarball, installed into two empty projects: alone, and with the packages that the documents name. And a person's shell in there. */
+/**
+ * Installs the tarball into two empty projects, one alone and one with the packages that the docs use, and
+ * runs shell commands in them.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +15,7 @@ export const tarball = (): string => join(home(), `detcd-${version}.tgz`);
 export const alone = (): string => join(home(), 'alone');
 export const equipped = (): string => join(home(), 'equipped');
 
-const beside = 'etcd3 vitest@4 jest@30 typescript@5.9 @types/node@20';
+const extraPackages = 'etcd3 vitest@4 jest@30 typescript@5.9 @types/node@20';
 
 /** A TypeScript scenario that passes only if its TypeScript program ran. */
 export const typeScriptProject = {
@@ -27,12 +30,12 @@ export const typeScriptProject = {
 export function setup(): () => void {
   process.env['DETCD_INSTALLED'] = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-package-')));
   const npm = (cwd: string, words: string): unknown =>
-    execFileSync('npm', [...words.split(' '), '--loglevel=error'], { cwd, env: personsEnvironment() });
+    execFileSync('npm', [...words.split(' '), '--loglevel=error'], { cwd, env: userEnvironment() });
   npm(root, 'run build');
   npm(root, `pack --pack-destination ${home()}`);
   for (const [folder, more] of [
     [alone(), ''],
-    [equipped(), ` ${beside}`],
+    [equipped(), ` ${extraPackages}`],
   ] as const) {
     write(folder, { 'package.json': '{ "type": "module" }' });
     npm(folder, `install --no-audit --no-fund --ignore-scripts ${tarball()}${more}`);
@@ -47,17 +50,20 @@ export function write(folder: string, files: Readonly<Record<string, string>>): 
   }
 }
 
-/** Without what npm and vitest tell the programs that they start; where the registry is stays. */
-function personsEnvironment(): NodeJS.ProcessEnv {
+/**
+ * The environment of a user's shell: without the variables that npm and vitest set, except the registry
+ * settings.
+ */
+function userEnvironment(): NodeJS.ProcessEnv {
   const theirs = /^(?:VITEST|NODE_ENV$|INIT_CWD$|npm_(?!config_(?:registry|cache|userconfig)))/;
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !theirs.test(name)));
   const PATH = (env['PATH'] ?? '').split(':').filter((folder) => !folder.includes('node_modules/.bin'));
   return { ...env, PATH: PATH.join(':'), NO_COLOR: '1' };
 }
 
-/** A line of the shell, with all that it starts. */
+/** A shell command, in its own process group so that `stop` also ends its children. */
 export class Job {
-  /** Both streams. */
+  /** stdout and stderr, interleaved. */
   output = '';
   readonly ended: Promise<number | null>;
   private readonly pid: number;
@@ -66,7 +72,7 @@ export class Job {
   constructor(line: string, cwd: string) {
     const child = spawn('bash', ['-c', line], {
       cwd,
-      env: personsEnvironment(),
+      env: userEnvironment(),
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     });

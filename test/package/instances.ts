@@ -1,11 +1,12 @@
 /**
- * What running text says in general (`detcd convert TRACE FILE`) or for a large size, as lines that can be run. They are written as in an `sh`
- * block. "either": green or red; "until PATTERN": a measurement of minutes, which is stopped when it has printed that.
+ * Runnable versions of the docs' inline commands that have placeholders (`detcd convert TRACE FILE`) or take
+ * too long. The syntax is that of an `sh` block. `# either` accepts a pass or a failure. `# until PATTERN`
+ * stops the command once it has printed PATTERN.
  */
 
 const peer = 'http://127.0.0.1:22480';
 
-/** By document: run in its folder, after its blocks. */
+/** By document. The commands run in the document's folder, after its blocks. */
 export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
 DETCD_UPDATE=1 npm test -- test/etcd/corpus.test.ts
@@ -40,7 +41,7 @@ npx detcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir 
 mv data/member/snap data/member/snap.damaged
 npx detcd serve --data-dir data &`,
   'docs/how-to/shrink.md': `
-npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/red  # red
+npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/red  # fails
 npx detcd shrink runs/red/trace.detcd`,
   'docs/how-to/swarm.md': `
 npx detcd swarm --help
@@ -60,7 +61,7 @@ etcdctl --endpoints 127.0.0.1:22579 snapshot save saved.db
 etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,
 };
 
-/** Run in this checkout, where the tests are compiled already. */
+/** These run in this checkout, where the tests are already compiled. */
 export const scripts = `
 npm run bench -- checkers  # until linearizability: .* ms
 npm run bench -- porcupine  # until Porcupine
@@ -72,10 +73,10 @@ node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
 npm run mutants -- --sample 1 --seed 2 --runs 1 --tries 1
 npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
 
-/** It mostly waits, and so runs beside the others. */
+/** This one mostly waits, so it runs concurrently with the others. */
 export const waitingScript = 'npm run bench:fleet -- 2';
 
-/** What no line here stands for, and why. */
+/** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run build && npm pack': 'installed.ts makes the tarball so',
   'DETCD_RUNS=100000 npm run test:long -- test/checkers -t definition': 'the long checks run them less often',

@@ -1,4 +1,4 @@
-/** What somebody gets who installs the tarball, and what they are told in their first hour. */
+/** The installed tarball, and what a new user sees first. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
@@ -21,7 +21,7 @@ describe('installed alone', () => {
     expect(files.filter((file) => file.endsWith('.node'))).toEqual([]);
   });
 
-  it('has types for each export that hold under strict and nodenext, without those of Node', async () => {
+  it('has types for each entry point that compile under strict and nodenext without @types/node', async () => {
     const paths = Object.keys(JSON.parse(installed('package.json')).exports).filter(
       (path) => !path.endsWith('.json'),
     );
@@ -136,7 +136,7 @@ describe.concurrent.for([
   ['jest', 'detcd', 'NODE_OPTIONS=--experimental-vm-modules npx jest'],
   ['node', 'detcd', 'node --test'],
 ] as const)('under %s', ([runner, from, command]) => {
-  it('a red seed of a program is told, with a line that does it again', async () => {
+  it('a failing seed is reported with a command that reproduces it', async () => {
     const folder = join(equipped(), runner);
     write(folder, {
       'package.json': '{}',

@@ -11,10 +11,10 @@ import { hasOracle } from '../oracle.ts';
 import { root } from '../tidy/sources.ts';
 import { sh } from './installed.ts';
 
-const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the site looked at');
+const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to test the site');
 
 it.runIf(hasChromium)(
-  'the site, below a path of a static host, can be searched and has types, page and package',
+  'the site works under a base path, with search, API reference, viewer and tarball',
   async () => {
     expect(await sh('npm run site -- --base /detcd/', root)).toMatchObject({ code: 0 });
     const server = createServer(({ url = '' }, response) => {
@@ -37,7 +37,7 @@ it.runIf(hasChromium)(
     await page.getByText('The faults and requests that are left').first().waitFor();
     const download = await page.getByRole('link', { name: 'Download' }).first().getAttribute('href');
     expect((await (await page.request.get(download ?? '')).body()).length).toBeGreaterThan(1_000_000);
-    await page.getByRole('link', { name: 'Live page' }).first().click();
+    await page.getByRole('link', { name: 'Viewer' }).first().click();
     await page.locator('a[href*="#lesson="]').first().waitFor();
   },
 );

@@ -17,8 +17,8 @@ export function isConfChangeCommand(name: string): boolean {
 }
 
 /**
- * A membership under change. Each command counts as one more log entry, which shows in the next index of new
- * members.
+ * Runs conf change commands on a membership. Each command counts as one log entry, which shows in new
+ * members' next index.
  */
 export class ConfChangeEnv {
   private current: Membership = emptyMembership;

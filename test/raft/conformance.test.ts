@@ -6,13 +6,13 @@ import { describe, expect, it } from 'vitest';
 import { hasOracle } from '../oracle.ts';
 import { filesBelow, playFile } from './conformance.ts';
 
-/** Transcripts of a real etcd raft. They live beside the repository, or where DETCD_CONFORMANCE points. */
+/** Transcripts from etcd's raft library, read from DETCD_CONFORMANCE or from ../shared/conformance. */
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const folder = join(env['DETCD_CONFORMANCE'] ?? join(root, '../shared/conformance'), 'raft');
 const isPresent = existsSync(folder);
-const judged = hasOracle(`raft transcripts in ${folder}`, isPresent, 'set DETCD_CONFORMANCE');
+const hasTranscripts = hasOracle(`raft transcripts in ${folder}`, isPresent, 'set DETCD_CONFORMANCE');
 
-describe.runIf(judged)(`transcripts of etcd's raft (${basename(folder)})`, () => {
+describe.runIf(hasTranscripts)(`transcripts of etcd's raft (${basename(folder)})`, () => {
   it('are present', () => {
     expect(isPresent, `no such folder: ${folder}`).toBe(true);
   });

@@ -12,7 +12,7 @@ export function filesBelow(folder: string): string[] {
 
 export interface FileResult {
   readonly path: string;
-  /** Null if the file is no transcript of a known kind. */
+  /** Null if the file is not a recognized transcript. */
   readonly result: TranscriptResult | null;
 }
 

@@ -3,7 +3,7 @@ import { filesBelow, playFile } from './conformance.ts';
 
 const usage = `usage: npm run conformance -- [--update] DIR...
 
-Plays every raft transcript below the folders (interaction, quorum or confchange: told by its commands) and prints
+Plays every raft transcript below the folders (interaction, quorum or confchange: detected from its commands) and prints
 what passed, what failed, and the first difference of each failure. --update writes the actual output into the files.`;
 
 export interface Printer {
@@ -12,7 +12,8 @@ export interface Printer {
 }
 
 /**
- * Exit code: 0 if all passed, 1 if something failed or nothing was found, 2 if the arguments make no sense.
+ * Returns the exit code: 0 if all passed, 1 if a transcript failed or none was found, 2 for invalid
+ * arguments.
  */
 export function runConformance(args: readonly string[], printer: Printer): number {
   const unknown = args.filter((arg) => arg.startsWith('-') && arg !== '--update');

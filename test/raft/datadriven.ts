@@ -76,13 +76,13 @@ export function parseTranscript(text: string): Transcript {
   return { cases, rest: lines.slice(begin).join('\n') };
 }
 
-/** The transcript with other expectations, one per case. */
+/** Formats the transcript with the expected output of each case replaced by `outputs`. */
 export function formatTranscript(transcript: Transcript, outputs: readonly string[]): string {
   const body = transcript.cases.map((one, position) => one.before + (outputs[position] ?? '')).join('');
   return body + transcript.rest;
 }
 
-/** Output as the format can hold it: it ends with one newline. */
+/** Ends non-empty output with a newline, as the format requires. */
 export function normalizeOutput(output: string): string {
   return output === '' || output.endsWith('\n') ? output : `${output}\n`;
 }

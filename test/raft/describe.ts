@@ -135,7 +135,7 @@ function describeReadState(state: ReadState): string {
   return `{${state.index} [${bytes.join(' ')}]}`;
 }
 
-/** Both kinds of messages stand in one list, those that wait for the disk last. */
+/** Formats a Ready. As in etcd, all messages are in one list, with `messagesAfterAppend` last. */
 export function describeReady(ready: Ready): string {
   let out = '';
   if (ready.softState !== null) out += `${describeSoftState(ready.softState)}\n`;

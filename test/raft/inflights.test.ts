@@ -39,7 +39,7 @@ describe('the window of inflight messages', () => {
     );
   });
 
-  it('takes nothing when it is full, and everything after a reset', () => {
+  it('rejects additions when full and is empty after a reset', () => {
     const window = makeInflights(2, Infinity);
     addInflight(window, 1, 10);
     addInflight(window, 2, 10);

@@ -43,7 +43,7 @@ function ids(args: readonly Argument[], key: string): NodeId[] {
   return (argumentOf(args, key)?.values ?? []).map((value) => Number(value) as NodeId);
 }
 
-/** The error of a refused proposal is the command's output. */
+/** Throws a Raft error, so that its message becomes the command's output. */
 function check(error: RaftError | null): void {
   if (error !== null) throw error;
 }
@@ -120,7 +120,7 @@ function proposeConfChange(env: InteractionEnv, args: readonly Argument[], input
     if (change === undefined || changes.length > 1 || (transition ?? 'auto') !== 'auto') {
       throw new CommandError('v1 conf change can only have one operation and no transition');
     }
-    // Without the id, which transcripts don't give: size limits count the bytes.
+    // Encode by hand to omit the id field, as etcd's transcripts do. Size limits count these bytes.
     const data = new Uint8Array([16, change.type, 24, change.nodeId]);
     const entry = makeEntry(0, 0, EntryType.confChange, data);
     return check(raw.step(makeProp(raw.id, raw.id, [entry])));
@@ -245,7 +245,10 @@ export function isInteractionCommand(name: string): boolean {
   return Object.hasOwn(commands, name);
 }
 
-/** Runs one command and returns what it prints: `ok` if nothing, and with the log level none only errors. */
+/**
+ * Runs one command and returns its output, or `ok` if there is none. At log level none, only errors are
+ * output.
+ */
 export function runInteraction(env: InteractionEnv, one: TranscriptCase): string {
   const command = assertDefined(commands[one.command], `command ${one.command}`);
   let failure: string | null = null;

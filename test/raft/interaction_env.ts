@@ -1,5 +1,6 @@
 /**
- * A small world for transcripts: nodes, their disks, and the messages between them, moved only by commands.
+ * The environment for interaction transcripts: nodes, their storage and in-flight messages, driven only by
+ * commands.
  */
 import { assert, assertDefined } from '../../core/base/assert.ts';
 import type { NodeId } from '../../core/base/ids.ts';
@@ -26,10 +27,10 @@ import { confChangeOf } from '../../core/raft/wire.ts';
 import { describeEntries, describeMessage, describeReady } from './describe.ts';
 import { InteractionOutput } from './interaction_output.ts';
 
-/** What a command answers when it can't do what it was asked: transcripts expect its text. */
+/** An expected command failure. Transcripts compare its message. */
 export class CommandError extends Error {}
 
-/** A disk whose snapshots are made by the state machine, not by the log. */
+/** A storage whose snapshots come from the state machine. */
 class HistoryStorage extends MemoryStorage {
   readonly history: Snapshot[];
 
@@ -57,7 +58,7 @@ export interface Recipient {
   readonly drop: boolean;
 }
 
-/** Timeouts that matter are set by commands; this one is the shortest that may be drawn. */
+/** Always picks the shortest election timeout. Transcripts set the timeout explicitly where it matters. */
 const noRandom: Random = { below: () => 0 };
 
 export class InteractionEnv {
@@ -185,9 +186,7 @@ export class InteractionEnv {
     return this.messages.some(this.waitingFor({ id, drop: false }, null));
   }
 
-  /**
-   * Delivers (or drops) what waits for the recipients, in their order; returns how many messages that were.
-   */
+  /** Delivers or drops the pending messages of each recipient in turn. Returns the number of messages. */
   deliver(recipients: readonly Recipient[], type: MessageType | null): number {
     let count = 0;
     for (const recipient of recipients) {
@@ -207,7 +206,7 @@ export class InteractionEnv {
     if (error !== null) this.output.write(`${error.message}\n`);
   }
 
-  /** Lets the nodes work and talk until nothing is left to do. */
+  /** Processes Readys, messages and storage work until the nodes are idle. */
   stabilize(nodes: readonly InteractionNode[]): void {
     let isDone = false;
     while (!isDone) {
@@ -253,7 +252,7 @@ export class InteractionEnv {
   }
 }
 
-/** From or to the own disk, state machine or node: such messages can't be lost. */
+/** Whether a message is local to one node. Local messages cannot be dropped. */
 function isOwn(message: Message): boolean {
   return message.from === message.to || isLocalTarget(message.from) || isLocalTarget(message.to);
 }

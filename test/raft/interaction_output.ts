@@ -5,8 +5,7 @@ const silent = levelNames.length - 1;
 const levelOf: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warning: 2, error: 3 };
 
 /**
- * What a transcript's command prints: text of the runner and log lines of the nodes, indented where one
- * stands inside another.
+ * Collects a command's output: the runner's text and the nodes' log lines, with indentation for nested steps.
  */
 export class InteractionOutput implements Log {
   private text = '';
@@ -59,7 +58,7 @@ export class InteractionOutput implements Log {
     }
   }
 
-  /** Everything since the last call. */
+  /** Returns and clears the collected output. */
   take(): string {
     const text = this.text;
     this.text = '';

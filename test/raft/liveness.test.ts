@@ -19,15 +19,12 @@ function options(overrides: Partial<WorldOptions>): WorldOptions {
   };
 }
 
-/**
- * Runs a calm world until a new proposal has reached every member of the configuration. Returns the turns it
- * took.
- */
+/** Runs without faults until every member has applied a new proposal. Returns the number of turns. */
 function turnsToCommit(world: World): number {
   let target = 0;
   for (let turn = 1; turn <= calmTurnsMax; turn++) {
     world.calmTurn();
-    // The highest term is the present one: an older leader may not have heard of it.
+    // Pick the leader with the highest term, since a deposed leader may not have stepped down yet.
     const leaders = world.nodes.filter((node) => node.raw.role === 'leader');
     const leader = leaders.sort((a, b) => b.raw.term - a.raw.term)[0];
     if (leader === undefined) continue;
@@ -45,7 +42,7 @@ function turnsToCommit(world: World): number {
 }
 
 describe('liveness', () => {
-  it('returns when the world calms down, whatever state it was left in', () => {
+  it('the cluster commits again after faults stop, from any state', () => {
     const arbitrary = fc.record({
       async: fc.boolean(),
       messageBytesMax: fc.constantFrom(0, 40, 1_000_000),
@@ -68,20 +65,20 @@ describe('liveness', () => {
   });
 
   it('a member that rejoins after a partition never deposes a healthy leader', () => {
-    const cuts = fc.array(fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }), {
+    const partitionArbitrary = fc.array(fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }), {
       minLength: 1,
       maxLength: 5,
     });
     fc.assert(
-      fc.property(fc.nat(), cuts, (seed, partitions) => {
+      fc.property(fc.nat(), partitionArbitrary, (seed, partitions) => {
         const world = new World(options({}), seed);
         expect(turnsToCommit(world)).toBeLessThanOrEqual(calmTurnsMax);
         const leader = world.nodes.find((node) => node.raw.role === 'leader');
         const term = leader?.raw.term;
         for (const { member, turns } of partitions) {
-          const cut = world.nodes[member]?.id;
-          const calm = cut === leader?.id ? 0 : turns;
-          for (let i = 0; i < calm; i++) world.calmTurn(cut);
+          const isolated = world.nodes[member]?.id;
+          const isolatedTurns = isolated === leader?.id ? 0 : turns;
+          for (let i = 0; i < isolatedTurns; i++) world.calmTurn(isolated);
           for (let i = 0; i < 40; i++) world.calmTurn();
           expect(leader?.raw.role).toBe('leader');
           expect(leader?.raw.term).toBe(term);
@@ -91,7 +88,7 @@ describe('liveness', () => {
     );
   });
 
-  it('without them it does: the test above can fail', () => {
+  it('without pre-vote and check-quorum, a rejoining member deposes the leader', () => {
     const world = new World(options({ preVote: false, checkQuorum: false }), 1);
     turnsToCommit(world);
     const leader = world.nodes.find((node) => node.raw.role === 'leader');

@@ -48,7 +48,7 @@ describe('a membership', () => {
         for (const one of steps) {
           const before = JSON.stringify(current.config);
           const next = take(current, one);
-          // What is refused leaves no trace.
+          // The input membership is never mutated.
           expect(JSON.stringify(current.config)).toBe(before);
           if (typeof next === 'string') continue;
           const { config, progress } = next;
@@ -76,7 +76,7 @@ describe('a membership', () => {
     );
   });
 
-  it('comes back from the conf state that a snapshot holds', () => {
+  it("is restored from a snapshot's conf state", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
         let current = emptyMembership;
@@ -98,7 +98,7 @@ describe('a membership', () => {
     );
   });
 
-  it('keeps what a leader knows of a member that stays, and forgets one that is removed and added again', () => {
+  it('keeps the progress of a remaining member and resets it for a re-added member', () => {
     const added = changeSimply(emptyMembership, limits, [
       { type: ConfChangeType.addNode, nodeId: 1 as NodeId },
     ]);
@@ -123,19 +123,19 @@ describe('a conf change', () => {
   const add = { type: ConfChangeType.addNode, nodeId: 4 as NodeId };
   const demote = { type: ConfChangeType.addLearnerNode, nodeId: 5 as NodeId };
 
-  it('is simple only if one change is asked for without more', () => {
+  it('is simple only with a single change and the auto transition', () => {
     expect(jointEntry(makeConfChangeV2([add]))).toBe('simple');
     expect(jointEntry(makeConfChangeV2([add, demote]))).toBe('autoLeave');
     expect(jointEntry(makeConfChangeV2([add], ConfChangeTransition.jointImplicit))).toBe('autoLeave');
     expect(jointEntry(makeConfChangeV2([add], ConfChangeTransition.jointExplicit))).toBe('explicitLeave');
   });
 
-  it('without content leaves a joint configuration', () => {
+  it('leaves a joint configuration if it is empty', () => {
     expect(leavesJoint(makeConfChangeV2([]))).toBe(true);
     expect(leavesJoint(makeConfChangeV2([add]))).toBe(false);
   });
 
-  it('of the first form is one of the second', () => {
+  it('converts from V1 to V2', () => {
     const context = new Uint8Array([104, 105]);
     const change = asV2(makeConfChange(ConfChangeType.removeNode, 3 as NodeId, context));
     expect(confChangesToString(change.changes)).toBe('r3');

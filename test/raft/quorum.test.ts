@@ -23,7 +23,7 @@ function matches(record: Readonly<Record<string, number>>): Map<NodeId, { match:
   return new Map([...mapOf(record)].map(([id, match]) => [id, { match }]));
 }
 
-/** By the definition: the largest index that more than half have. */
+/** Reference implementation: the largest index that more than half of the voters have. */
 function naiveCommitted(voters: readonly NodeId[], indexes: ReadonlyMap<NodeId, { match: number }>): number {
   if (voters.length === 0) return Infinity;
   for (let index = 20; index > 0; index--) {
@@ -33,7 +33,9 @@ function naiveCommitted(voters: readonly NodeId[], indexes: ReadonlyMap<NodeId, 
   return 0;
 }
 
-/** By trying: decided if all ways to cast the missing votes end alike. */
+/**
+ * Reference implementation: the vote is decided if every way to cast the missing votes gives the same result.
+ */
 function naiveVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return 'won';
   const missing = voters.filter((id) => !votes.has(id));
@@ -56,7 +58,7 @@ describe('a quorum', () => {
     );
   });
 
-  it('decides a vote as soon as the missing voices can change nothing', () => {
+  it('decides a vote as soon as the missing votes cannot change the result', () => {
     fc.assert(
       fc.property(ids, votesCast, (voters, record) => {
         const votes = mapOf(record);

@@ -3,7 +3,7 @@ import type { NodeId } from '../../core/base/ids.ts';
 import { jointCommittedIndex, jointIds, jointVoteResult, type JointVoters } from '../../core/raft/quorum.ts';
 import { type Argument, argumentOf, type TranscriptCase } from './datadriven.ts';
 
-/** Voters as they are written: sorted and without repetitions only where it matters. */
+/** Returns the voter ids in the order written, including duplicates. */
 function idsOf(argument: Argument | undefined): NodeId[] {
   const words = (argument?.values ?? []).filter((value) => value !== 'zero');
   return words.map((word) => Number(word) as NodeId);
@@ -60,10 +60,7 @@ interface Row {
   readonly known: boolean;
 }
 
-/**
- * Draws who has acknowledged what: one row per voter, its bar as long as the number of voters that have
- * acknowledged less.
- */
+/** Draws one row per voter. A bar's length is the number of voters with a lower match index. */
 function describeCommitted(
   voters: readonly NodeId[],
   acked: ReadonlyMap<NodeId, { readonly match: number }>,
@@ -83,7 +80,7 @@ function describeCommitted(
   return out;
 }
 
-/** A committed index for people: an empty set of voters commits everything. */
+/** Formats a committed index. An empty set of voters gives infinity. */
 function describeIndex(index: number): string {
   return index === Infinity ? '∞' : String(index);
 }

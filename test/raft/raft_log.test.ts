@@ -47,7 +47,7 @@ const ascending = fc
   .map((steps) => steps.reduce<number[]>((terms, step) => [...terms, (terms.at(-1) ?? 1) + step], []));
 
 describe('the raft log', () => {
-  it('reads across storage and memory, one entry at least and then as many as fit', () => {
+  it('reads across stable and unstable entries up to the size limit, but at least one', () => {
     const sizes = fc.array(fc.nat({ max: 20 }), { minLength: 12, maxLength: 12 });
     fc.assert(
       fc.property(
@@ -71,7 +71,7 @@ describe('the raft log', () => {
     );
   });
 
-  it('finds the last place where another log of a lower term may match', () => {
+  it('finds the last index at which a log with a lower term may match', () => {
     fc.assert(
       fc.property(ascending, fc.nat(), fc.nat({ max: 25 }), (terms, a, term) => {
         const [log] = logOf(terms, terms.length);
@@ -83,7 +83,7 @@ describe('the raft log', () => {
     );
   });
 
-  it('keeps a common beginning and replaces what differs', () => {
+  it('keeps the common prefix and replaces conflicting entries', () => {
     fc.assert(
       fc.property(ascending, ascending, fc.nat(), (ours, theirs, stable) => {
         const [log, before] = logOf(ours, stable % (ours.length + 1));
@@ -108,13 +108,13 @@ describe('the raft log', () => {
     expect(() => appendToLog(log, [makeEntry(2, 5)])).toThrow('gap');
   });
 
-  it('writes again what was replaced while it was being written', () => {
+  it('rewrites an entry that was replaced during its write', () => {
     const [log] = logOf([1, 1, 1], 1);
     markInProgress(log.unstable);
     expect(entriesToWrite(log.unstable)).toEqual([]);
     appendToLog(log, [makeEntry(2, 3)]);
     expect(entriesToWrite(log.unstable).map(({ term, index }) => `${term}/${index}`)).toEqual(['2/3']);
-    // The disk has written the old entry 3: only entry 2 below it is known to be stable by a later answer.
+    // The acknowledgement of the old entry 3 is ignored. The one for entry 2 still counts.
     markStable(log.unstable, 1, 3, silent);
     expect(log.unstable.offset).toBe(2);
     markStable(log.unstable, 1, 2, silent);
@@ -122,7 +122,7 @@ describe('the raft log', () => {
     expect(entriesToWrite(log.unstable).map(({ term, index }) => `${term}/${index}`)).toEqual(['2/3']);
   });
 
-  it('begins behind a snapshot that replaced it', () => {
+  it('starts after a restored snapshot', () => {
     const [log] = logOf([1, 1], 2);
     restoreLog(log, { data: emptyBytes, metadata: { confState: emptyConfState, index: 9, term: 4 } });
     expect([firstIndex(log), lastIndex(log), log.committed]).toEqual([10, 9, 9]);
@@ -134,8 +134,8 @@ describe('the raft log', () => {
   });
 });
 
-describe('what follows from an entry', () => {
-  it('is worked out once for all who have it, and anew for whoever has other bytes', () => {
+describe('SharedByEntry', () => {
+  it('computes once for equal entries and again for different ones', () => {
     let count = 0;
     const sums = new SharedByEntry(({ term, data }) => [++count, term, ...data]);
     const entry = (term: number, ...data: number[]): Entry =>
@@ -149,7 +149,7 @@ describe('what follows from an entry', () => {
 });
 
 describe('quoted bytes', () => {
-  it('look as in Go', () => {
+  it("match Go's string literals", () => {
     const quote = (...bytes: number[]): string => quoteBytes(new Uint8Array(bytes));
     expect(quote()).toBe('""');
     expect(quote(0x61, 0x22, 0x5c, 0x0a, 0x09, 0x07)).toBe('"a\\"\\\\\\n\\t\\a"');

@@ -48,7 +48,7 @@ function nodeOn(storage: MemoryStorage, overrides: Partial<Config> = {}): RawNod
   return new RawNode({ id: one, electionTicks: 10, heartbeatTicks: 1, storage, ...parts, ...overrides });
 }
 
-/** Does everything that the node asks for, as long as it asks. */
+/** Processes Readys until the node is idle, and returns them. */
 function settle(node: RawNode, storage: MemoryStorage): Ready[] {
   const all: Ready[] = [];
   while (node.hasReady()) {
@@ -96,7 +96,7 @@ describe('bootstrap', () => {
 });
 
 describe('restart', () => {
-  it('goes on from what was stored, and applies again what is not in the state machine', () => {
+  it('restores the stored state and redelivers unapplied entries', () => {
     const storage = storageOf([one]);
     const before = nodeOn(storage, { appliedIndex: 10 });
     before.campaign();
@@ -113,10 +113,10 @@ describe('restart', () => {
     expect(first?.hardState).toBeNull();
   });
 
-  it('a single node answers no read before its first commit in the new term', () => {
+  it('a single node serves no read before its first commit in the new term', () => {
     const storage = storageOf([one]);
     storage.setHardState({ term: 1, vote: one, commit: 10 });
-    // Acknowledged before the restart; that it was committed was not synced.
+    // This write was acknowledged before the restart, but its commit index was not synced.
     storage.append([makeEntry(1, 11, EntryType.normal, toBytes(fromText('x')))]);
     const node = nodeOn(storage, { appliedIndex: 10 });
     node.campaign();
@@ -130,7 +130,7 @@ describe('restart', () => {
     expect(readStates).toEqual([{ index: 12, context: 'early' }]);
   });
 
-  it('refuses a hard state that the log does not reach', () => {
+  it('rejects a hard state whose commit index is beyond the log', () => {
     const storage = storageOf([one]);
     storage.setHardState({ term: 1, vote: one, commit: 11 });
     expect(() => nodeOn(storage)).toThrow('state.commit 11 is out of range [10, 10]');
@@ -138,7 +138,7 @@ describe('restart', () => {
 });
 
 describe('a raw node', () => {
-  it('asks for a sync only when a promise may rest on what is written', () => {
+  it('requires a sync for new entries but not for a new commit index', () => {
     const storage = storageOf([one, two]);
     const node = nodeOn(storage, { appliedIndex: 10 });
     node.step(makeApp(one, two, 1, 1, 10, [makeEntry(1, 11)], 10));
@@ -171,7 +171,7 @@ describe('a raw node', () => {
     expect(node.commitIndex).toBe(11);
   });
 
-  it('never adds to work that it has handed over', () => {
+  it('never mutates storage work that it has already returned', () => {
     const node = nodeOn(storageOf([one, two]), { asyncStorageWrites: true });
     node.step(makeHeartbeat(one, two, 1, 10, fromText('')));
     const [work] = node.ready().messages.filter(({ type }) => type === MessageType.storageAppend);
@@ -180,14 +180,14 @@ describe('a raw node', () => {
     expect(work).toMatchObject({ responses: [] });
   });
 
-  it('hands nothing over twice', () => {
+  it('rejects a second ready() before advance()', () => {
     const node = nodeOn(storageOf([one]));
     node.campaign();
     node.ready();
     expect(() => node.ready()).toThrow('not followed by advance');
   });
 
-  it('commits no further than the leader has shown its log to match', () => {
+  it('commits only up to the index known to match the leader', () => {
     const storage = storageOf([one, two]);
     const node = nodeOn(storage);
     // Entry 13 comes from a leader of term 1 whose successor never saw it.
@@ -198,7 +198,7 @@ describe('a raw node', () => {
     expect(terms(storage)).toEqual(['1/11', '1/12', '1/13']);
   });
 
-  it('keeps what an old append repeats: later entries may be acknowledged', () => {
+  it('does not truncate the log on a duplicate of an old append', () => {
     const storage = storageOf([one, two]);
     const node = nodeOn(storage);
     const entries = [makeEntry(1, 11), makeEntry(1, 12), makeEntry(1, 13)];
@@ -209,7 +209,7 @@ describe('a raw node', () => {
     expect(node.ready().messagesAfterAppend).toEqual([makeAppResp(two, one, 1, 11)]);
   });
 
-  it('refuses what only the node itself may step, and answers of strangers', () => {
+  it('rejects local messages from peers, responses from unknown peers and proposals without a leader', () => {
     const node = nodeOn(storageOf([one, two]));
     expect(node.step(makePlain(MessageType.hup, one, two, 0))).toBe(stepLocalMessageError);
     expect(node.step(makeAppResp(one, 9 as NodeId, 0, 1))).toBe(stepPeerNotFoundError);
@@ -229,7 +229,7 @@ describe('a raw node', () => {
     );
   });
 
-  it('says so when its snapshot is not ready, and asks again', () => {
+  it('logs a temporarily unavailable snapshot and retries', () => {
     class Busy extends MemoryStorage {
       busy = true;
       override snapshot(): Snapshot | RaftError {
@@ -253,7 +253,7 @@ describe('a raw node', () => {
     expect(node.ready().messages.map(({ type }) => type)).toContain(MessageType.snap);
   });
 
-  it('refuses configurations that can not work', () => {
+  it('rejects invalid configurations', () => {
     const storage = storageOf([one]);
     const bad: readonly (readonly [Partial<Config>, string])[] = [
       [{ id: 0 as NodeId }, 'id above 0'],
@@ -286,7 +286,7 @@ describe('a raw node', () => {
     expect(node.role).toBe('candidate');
   });
 
-  it('never campaigns while it hears of its leader', () => {
+  it('never campaigns while it receives heartbeats', () => {
     const node = nodeOn(storageOf([one, two]));
     for (let i = 0; i < 50; i++) {
       node.step(makeHeartbeat(one, two, 1, 10, fromText('')));
@@ -297,7 +297,7 @@ describe('a raw node', () => {
     expect(node.role).toBe('candidate');
   });
 
-  it('is plain data: a copy of its state goes on like the original', () => {
+  it('keeps its state as structured-cloneable data', () => {
     const storage = storageOf([one, two]);
     const node = nodeOn(storage);
     node.campaign();
@@ -310,14 +310,14 @@ describe('a raw node', () => {
     expect(structuredClone(logRest)).toEqual(logRest);
   });
 
-  it('fails loudly when a conf change that can not be applied was committed', () => {
+  it('throws on an invalid committed conf change', () => {
     const node = nodeOn(storageOf([one, two]));
     expect(() => node.applyConfChange(makeConfChangeV2([]))).toThrow("can't leave a non-joint config");
-    const everybody = [one, two].map((nodeId) => ({ type: ConfChangeType.removeNode, nodeId }));
-    expect(() => node.applyConfChange(makeConfChangeV2(everybody))).toThrow('removed all voters');
+    const removeAll = [one, two].map((nodeId) => ({ type: ConfChangeType.removeNode, nodeId }));
+    expect(() => node.applyConfChange(makeConfChangeV2(removeAll))).toThrow('removed all voters');
   });
 
-  it('enters a joint configuration with an empty change that asks for one, and leaves it with one that does not', () => {
+  it('enters a joint configuration on an empty explicit change and leaves it on an empty auto change', () => {
     const node = nodeOn(storageOf([one, two]));
     const entered = node.applyConfChange(makeConfChangeV2([], ConfChangeTransition.jointExplicit));
     expect(entered.votersOutgoing).toEqual([one, two]);
@@ -325,7 +325,7 @@ describe('a raw node', () => {
   });
 });
 
-describe('the log in memory', () => {
+describe('MemoryStorage', () => {
   it('keeps what follows the compacted part', () => {
     const storage = storageOf([one], 2);
     storage.append([makeEntry(1, 3), makeEntry(2, 4), makeEntry(2, 5)]);
@@ -359,7 +359,7 @@ describe('the log in memory', () => {
     expect([count(0), count(4), count(7), count(8), count(12), count(Infinity)]).toEqual([1, 1, 1, 2, 3, 3]);
   });
 
-  it('takes only newer snapshots', () => {
+  it('accepts only newer snapshots', () => {
     const storage = storageOf([one], 4);
     const old = { data: emptyBytes, metadata: { confState: emptyConfState, index: 4, term: 1 } };
     expect(storage.applySnapshot(old)).toMatchObject({ code: 'snapOutOfDate' });

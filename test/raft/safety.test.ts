@@ -16,23 +16,23 @@ const options: fc.Arbitrary<WorldOptions> = fc.record({
 const decisions = fc.array(fc.nat({ max: 2 ** 31 - 1 }), { minLength: 500, maxLength: 3000, size: 'max' });
 
 describe("the paper's five safety properties", () => {
-  it('hold whatever is lost, repeated, reordered, crashed and reconfigured', () => {
+  it('hold under message loss, duplication, reordering, crashes and membership changes', () => {
     const sums = { elections: 0, commits: 0, crashes: 0, snapshots: 0, joint: 0, simple: 0 };
     fc.assert(
       fc.property(options, fc.nat(), decisions, (option, seed, history) => {
         const world = new World(option, seed);
         for (const decision of history) world.decide(decision);
-        const { judge } = world;
-        sums.elections += judge.elections;
-        sums.commits += judge.commits;
-        sums.crashes += judge.crashes;
-        sums.snapshots += judge.snapshots;
-        sums.joint += judge.jointChanges;
-        sums.simple += judge.simpleChanges;
+        const { checker } = world;
+        sums.elections += checker.elections;
+        sums.commits += checker.commits;
+        sums.crashes += checker.crashes;
+        sums.snapshots += checker.snapshots;
+        sums.joint += checker.jointChanges;
+        sums.simple += checker.simpleChanges;
       }),
       { numRuns: runs(60, 400), endOnFailure: true },
     );
-    // What never happened was not tested.
+    // Make sure that the runs exercised each kind of event.
     expect(sums.elections).toBeGreaterThan(50);
     expect(sums.commits).toBeGreaterThan(500);
     expect(sums.crashes).toBeGreaterThan(50);

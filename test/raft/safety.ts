@@ -1,30 +1,30 @@
-/** The five safety properties of the Raft paper (figure 3), judged after every step. */
+/** The five safety properties of the Raft paper (figure 3), checked after every step. */
 import type { NodeId } from '../../core/base/ids.ts';
 import type { ConfState } from '../../core/raft/entry.ts';
 import { lastIndex, type RaftLog, readEntries, termAt } from '../../core/raft/log.ts';
 import type { RawNode } from '../../core/raft/node.ts';
 
-interface JudgedNode {
+interface CheckedNode {
   readonly id: NodeId;
   readonly raw: RawNode;
 }
 
 interface LeaderRecord {
   readonly id: NodeId;
-  /** Terms of its log when it was first seen to lead; undefined for what was compacted. */
+  /** Its log's terms by index when it was first seen as leader, excluding compacted entries. */
   readonly log: ReadonlyMap<number, number>;
   readonly first: number;
   last: number;
   lastTerm: number;
 }
 
-interface Seen {
+interface ObservedState {
   commit: number;
   raw: RawNode | null;
   logEnd: number;
 }
 
-export class SafetyJudge {
+export class RaftSafetyChecker {
   crashes = 0;
   snapshots = 0;
   jointChanges = 0;
@@ -33,9 +33,9 @@ export class SafetyJudge {
   /** index -> [term, the lowest term of a node that knew it to be committed]. */
   private readonly committed = new Map<number, [number, number]>();
   private readonly appliedDigests = new Map<number, string>();
-  /** term/index -> what stands there and before it. */
+  /** "term/index" -> the previous entry's term and this entry's content. */
   private readonly slots = new Map<string, string>();
-  private readonly seen = new Map<NodeId, Seen>();
+  private readonly seen = new Map<NodeId, ObservedState>();
 
   get elections(): number {
     return this.leaders.size;
@@ -49,7 +49,7 @@ export class SafetyJudge {
     throw new Error(`${property}: ${what}`);
   }
 
-  observe(nodes: readonly JudgedNode[]): void {
+  observe(nodes: readonly CheckedNode[]): void {
     for (const node of nodes) {
       const log = node.raw.raft.raftLog;
       if (node.raw.role === 'leader') this.observeLeader(node, log);
@@ -58,7 +58,7 @@ export class SafetyJudge {
     }
   }
 
-  private observeLeader({ id, raw }: JudgedNode, log: RaftLog): void {
+  private observeLeader({ id, raw }: CheckedNode, log: RaftLog): void {
     const known = this.leaders.get(raw.term);
     if (known === undefined) {
       this.electionWon(id, raw.term, log);
@@ -98,10 +98,10 @@ export class SafetyJudge {
   }
 
   /**
-   * Looks at entries that are new since the last look: equal (term, index) must mean equal entry and equal
+   * Checks Log Matching on the uncommitted entries: equal (term, index) implies an equal entry and
    * predecessor.
    */
-  private observeLog({ id, raw }: JudgedNode, log: RaftLog): void {
+  private observeLog({ id, raw }: CheckedNode, log: RaftLog): void {
     const seen = this.seen.get(id) ?? { commit: 0, raw: null, logEnd: 0 };
     this.seen.set(id, seen);
     const low = Math.max(log.committed + 1, 1);
@@ -127,8 +127,8 @@ export class SafetyJudge {
     seen.raw = raw;
   }
 
-  private observeCommit({ id, raw }: JudgedNode, log: RaftLog): void {
-    const seen = this.seen.get(id) as Seen;
+  private observeCommit({ id, raw }: CheckedNode, log: RaftLog): void {
+    const seen = this.seen.get(id) as ObservedState;
     const from = Math.max(Math.min(seen.commit, log.committed), 0);
     for (let index = from + 1; index <= log.committed; index++) {
       const term = termAt(log, index);
@@ -150,7 +150,7 @@ export class SafetyJudge {
     }
   }
 
-  /** A state machine has come to `index`. */
+  /** Records a state machine's digest at `index` and checks that all nodes agree on it. */
   applied(index: number, digest: string): void {
     const known = this.appliedDigests.get(index);
     if (known === undefined) this.appliedDigests.set(index, digest);
@@ -163,13 +163,13 @@ export class SafetyJudge {
     if (after.votersOutgoing.length > 0) this.jointChanges++;
     else this.simpleChanges++;
     if (before.votersOutgoing.length > 0) {
-      // Leaving: the incoming half stays.
-      if (before.voters.join() !== after.voters.join()) this.fail('membership', 'voters changed on leaving');
+      // Leaving a joint configuration must keep the incoming voters.
+      if (before.voters.join() !== after.voters.join()) this.fail('membership', 'voters changed when leaving a joint configuration');
       return;
     }
     if (after.votersOutgoing.length > 0) {
       if (before.voters.join() !== after.votersOutgoing.join()) {
-        this.fail('membership', 'the outgoing half is not what was there before');
+        this.fail('membership', 'the outgoing voters differ from the previous voters');
       }
       return;
     }

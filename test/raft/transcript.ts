@@ -10,13 +10,13 @@ export type TranscriptKind = 'interaction' | 'quorum' | 'confchange';
 export interface TranscriptResult {
   readonly kind: TranscriptKind;
   readonly cases: number;
-  /** The first case whose output differs, in words; null if all are equal. */
+  /** A description of the first case whose output differs, or null if all match. */
   readonly difference: string | null;
   /** The file with the actual output in place of what was expected. */
   readonly rewritten: string;
 }
 
-/** Tells the kind by the commands; null if the text is no transcript of a known kind. */
+/** Detects the transcript's kind from its commands. Returns null if it is not recognized. */
 export function recogniseTranscript(text: string): TranscriptKind | null {
   const { cases } = parseTranscript(text);
   const isAll = (known: (name: string) => boolean): boolean => cases.every((one) => known(one.command));
@@ -46,7 +46,7 @@ export function playTranscript(text: string, kind: TranscriptKind): TranscriptRe
     outputs.push(output);
     if (output === one.expected) continue;
     difference ??= describeDifference(one, output);
-    // What follows a failed assertion says nothing.
+    // The state is unreliable after a failed assertion, so stop.
     if (output.startsWith('failed: ')) break;
   }
   return {

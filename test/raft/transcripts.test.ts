@@ -7,12 +7,12 @@ import { filesBelow } from './conformance.ts';
 import { playTranscript, recogniseTranscript } from './transcript.ts';
 
 /**
- * The project's own stories. DETCD_UPDATE=1 writes what happens into them: read the difference before you
- * keep it.
+ * detcd's own Raft transcripts. DETCD_UPDATE=1 rewrites their expected output. Review the diff before
+ * committing it.
  */
 const folder = join(dirname(fileURLToPath(import.meta.url)), 'testdata');
 
-describe("transcripts of this project's own stories", () => {
+describe("detcd's own raft transcripts", () => {
   for (const path of filesBelow(folder)) {
     it(relative(folder, path), () => {
       const text = readFileSync(path, 'utf8');

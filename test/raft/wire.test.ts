@@ -49,8 +49,8 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** Hex digits without the spaces that make them readable. */
-function packed(text: string): string {
+/** Strips the spaces from a hex string. */
+function withoutSpaces(text: string): string {
   return text.replaceAll(' ', '');
 }
 
@@ -91,33 +91,33 @@ const everyMessage: readonly Message[] = [
   makeStorageApply(one, [entry], [makeStorageApplyResp(one, [entry])]),
 ];
 
-describe("raftpb's bytes", () => {
-  it('write every scalar, and bytes only if there are any', () => {
+describe('the raftpb codec', () => {
+  it('writes every scalar and omits empty bytes', () => {
     expect(hex(encodeHardState({ term: 1, vote: 0 as NodeId, commit: 1 }))).toBe('080110001801');
     expect(hex(encodeEntry(makeEntry(1, 1)))).toBe('080010011801');
     expect(hex(encodeEntry(entry))).toBe('0800100318ac02220178');
-    expect(hex(encodeConfState(confState))).toBe(packed('0801 0802 1003 2801'));
-    expect(hex(encodeSnapshot(emptySnapshot))).toBe(packed('1208 0a022800 1000 1800'));
+    expect(hex(encodeConfState(confState))).toBe(withoutSpaces('0801 0802 1003 2801'));
+    expect(hex(encodeSnapshot(emptySnapshot))).toBe(withoutSpaces('1208 0a022800 1000 1800'));
     expect(hex(encodeConfChange(makeConfChange(ConfChangeType.addNode, two, text('c'))))).toBe(
-      packed('0800100018 02 220163'),
+      withoutSpaces('0800100018 02 220163'),
     );
     const change = makeConfChangeV2([{ type: ConfChangeType.addLearnerNode, nodeId: two }]);
-    expect(hex(encodeConfChangeV2(change))).toBe(packed('0800 1204 08031002'));
+    expect(hex(encodeConfChangeV2(change))).toBe(withoutSpaces('0800 1204 08031002'));
     expect(hex(encodeConfChangeV2(makeConfChangeV2([])))).toBe('0800');
   });
 
-  it('of messages are those of release 3.6', () => {
+  it('writes messages in the format of release 3.6', () => {
     expect(hex(encodeMessage(makeAppReject(two, one, 7, 12, 11, 6)))).toBe(
-      packed('0804 1002 1801 2007 2806 300c 4000 5001 580b 6800'),
+      withoutSpaces('0804 1002 1801 2007 2806 300c 4000 5001 580b 6800'),
     );
     expect(hex(encodeMessage(makeReadIndex(two, one, read)))).toBe(
-      packed('080f 1002 1801 2000 2800 3000 3a09 080010001800220172 4000 50005800 6800'),
+      withoutSpaces('080f 1002 1801 2000 2800 3000 3a09 080010001800220172 4000 50005800 6800'),
     );
     const toDisk = hex(encodeMessage(makeStorageAppendResp(one, 7, 3, 300, null)));
     expect(toDisk).toContain('18ffffffffffffffffff01');
   });
 
-  it('bring every message back', () => {
+  it('round-trips every message type', () => {
     const types = new Set<number>();
     for (const message of everyMessage) {
       types.add(message.type);
@@ -127,7 +127,7 @@ describe("raftpb's bytes", () => {
     expect([localAppendThread, localApplyThread]).toEqual([-1, -2]);
   });
 
-  it('bring entries, states and changes back', () => {
+  it('round-trips entries, states and conf changes', () => {
     expect(decodeEntry(encodeEntry(entry))).toEqual(entry);
     expect(decodeEntry(encodeEntry(makeEntry(2, 1, EntryType.confChange))).data).toBe(emptyBytes);
     expect(decodeHardState(encodeHardState(hardState))).toEqual(hardState);
@@ -140,12 +140,12 @@ describe("raftpb's bytes", () => {
     expect(decodeConfChangeV2(encodeConfChangeV2(changes))).toEqual(changes);
   });
 
-  it('skip fields that they do not know', () => {
+  it('skips unknown fields', () => {
     const unknown = new Uint8Array([...encodeHardState(hardState), 0x7a, 0x01, 0x00]);
     expect(decodeHardState(unknown)).toEqual(hardState);
   });
 
-  it('are refused when they make no sense, and never crash the reader', () => {
+  it('throws only ProtobufError on malformed input', () => {
     expect(() => decodeMessage(new Uint8Array([0x08, 0x63]))).toThrow(ProtobufError);
     expect(() => decodeMessage(new Uint8Array([0x08, 0x0f]))).toThrow('a read carries one entry');
     expect(() => decodeEntry(new Uint8Array([0x08, 0x09]))).toThrow('unknown enum value');

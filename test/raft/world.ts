@@ -1,6 +1,6 @@
 /**
- * A world for properties: nodes with disks that lose what was not synced, and a network that loses, repeats
- * and reorders. One number is one decision, so that fast-check can shrink a history that went wrong.
+ * A Raft cluster for property tests. Disks lose unsynced writes, and the network drops, duplicates and
+ * reorders messages. Each step is driven by one number, so that fast-check can shrink a failing sequence.
  */
 import { assert, assertDefined } from '../../core/base/assert.ts';
 import { fromText, toBytes } from '../../core/base/bytes.ts';
@@ -15,7 +15,7 @@ import {
 } from '../../core/raft/membership.ts';
 import type { Message } from '../../core/raft/message.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { SafetyJudge } from './safety.ts';
+import { RaftSafetyChecker } from './safety.ts';
 import { WorldNode } from './world_node.ts';
 
 export interface WorldOptions {
@@ -23,15 +23,15 @@ export interface WorldOptions {
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly stepDownOnRemoval: boolean;
-  /** Small ones make flow control and paging happen. */
+  /** Small limits exercise flow control and pagination. */
   readonly messageBytesMax: number;
   readonly inflightMessagesMax: number;
   readonly committedBytesPerReadyMax: number;
   /**
-   * No conf change removes or demotes the leader that proposes it, or leaves fewer than three voters. A conf
-   * change takes effect when it is applied (etcd), not when it is appended (paper): so those who know that
-   * they are no voters, and those who don't know that they would be enough, can wait for each other forever.
-   * etcd documents it for two members.
+   * If true, no conf change removes or demotes the proposing leader or leaves fewer than three voters.
+   * Liveness needs this, because etcd activates a conf change on apply rather than on append. Removed nodes
+   * that have applied it and remaining nodes that have not can otherwise deadlock. etcd documents this for
+   * two-member clusters.
    */
   readonly gentle: boolean;
 }
@@ -62,7 +62,7 @@ const weights = actions.reduce((sum, [weight]) => sum + weight, 0);
 
 export class World {
   readonly nodes: readonly WorldNode[];
-  readonly judge = new SafetyJudge();
+  readonly checker = new RaftSafetyChecker();
   private readonly messages: Message[] = [];
   private readonly gentle: boolean;
   private proposals = 0;
@@ -74,10 +74,10 @@ export class World {
     this.gentle = gentle;
     this.nodes = Array.from({ length: nodesCount }, (_, i) => {
       const id = (i + 1) as NodeId;
-      const parts = { judge: this.judge, send: (message: Message) => this.send(message) };
+      const parts = { checker: this.checker, send: (message: Message) => this.send(message) };
       const random = new RandomStream(`world/${seed}/${id}`);
       const config = { ...rest, asyncStorageWrites, random, log: silent };
-      // Nodes beyond the first voters are empty: they join by a conf change and a snapshot.
+      // The other nodes start empty and join through a conf change and a snapshot.
       const confState = i < initialVoters ? { ...emptyConfState, voters } : null;
       return new WorldNode(id, config, confState, parts);
     });
@@ -94,14 +94,14 @@ export class World {
       action(this, node, extra);
       break;
     }
-    this.judge.observe(this.nodes);
+    this.checker.observe(this.nodes);
   }
 
   /**
-   * Nothing fails: who has something to do does it, all messages arrive but those of a node that is cut off,
-   * clocks tick.
+   * Runs one fault-free turn: nodes do their work, clocks tick and all messages arrive, except those of the
+   * `isolated` node.
    */
-  calmTurn(cut: NodeId | null = null): void {
+  calmTurn(isolated: NodeId | null = null): void {
     this.turn++;
     if (this.turn % 30 === 0) this.reportSnapshots();
     for (const node of this.nodes) {
@@ -110,13 +110,16 @@ export class World {
       if (!isSlow) node.raw.tick();
     }
     for (const message of this.messages.splice(0)) {
-      const isLost = message.to === cut || message.from === cut;
+      const isLost = message.to === isolated || message.from === isolated;
       if (!isLost) this.nodeOf(message.to).raw.step(message);
     }
-    this.judge.observe(this.nodes);
+    this.checker.observe(this.nodes);
   }
 
-  /** A transport that gave up: without its report a leader would wait for a lost snapshot forever. */
+  /**
+   * Reports pending snapshots as failed, as a transport timeout would. Otherwise a leader waits forever for a
+   * lost one.
+   */
   private reportSnapshots(): void {
     for (const { raw } of this.nodes) {
       for (const { id, state } of raw.status().progress) {
@@ -135,7 +138,7 @@ export class World {
     if (this.messages.length > messagesMax) this.messages.shift();
   }
 
-  /** Mostly in order, now and then any message of those that are under way. */
+  /** Delivers, duplicates or drops a message: usually the oldest, sometimes a random one. */
   deliver(extra: number, how: 'once' | 'again' | 'never'): void {
     if (this.messages.length === 0) return;
     const position = extra % 4 === 0 ? Math.floor(extra / 4) % this.messages.length : 0;
@@ -152,10 +155,7 @@ export class World {
     node.raw.propose(toBytes(fromText(`p${this.proposals++}`)));
   }
 
-  /**
-   * A change that the leader's configuration allows: no node that is there is added, and one voter always
-   * stays.
-   */
+  /** Proposes a random conf change on the leader that leaves at least one voter (three if `gentle`). */
   proposeConfChange(node: WorldNode, extra: number): void {
     const { raw } = node;
     if (raw.role !== 'leader') return;

@@ -22,7 +22,7 @@ import {
 import { RawNode } from '../../core/raft/node.ts';
 import type { Ready } from '../../core/raft/ready.ts';
 import { confChangeOf } from '../../core/raft/wire.ts';
-import type { SafetyJudge } from './safety.ts';
+import type { RaftSafetyChecker } from './safety.ts';
 
 const keptEntries = 3;
 const firstIndex = 2;
@@ -49,15 +49,15 @@ class WorldStorage extends MemoryStorage {
   }
 }
 
-/** What a crash leaves: what was synced. */
-interface Platter {
+/** The synced state, which survives a crash. */
+interface DurableState {
   hardState: HardState;
   snapshot: Snapshot | null;
   entries: Entry[];
 }
 
 export interface WorldParts {
-  readonly judge: SafetyJudge;
+  readonly checker: RaftSafetyChecker;
   send(message: Message): void;
 }
 
@@ -68,13 +68,13 @@ export class WorldNode {
   private machine: Machine;
   private readonly config: Omit<Config, 'id' | 'storage' | 'electionTicks' | 'heartbeatTicks'>;
   private readonly parts: WorldParts;
-  private readonly platter: Platter;
+  private readonly durable: DurableState;
   /** Written, not synced. */
   private unsynced: (() => void)[] = [];
   private inWork: Ready | null = null;
   private appendWork: StorageAppendMessage[] = [];
   private applyWork: StorageApplyMessage[] = [];
-  private answers: Message[] = [];
+  private localResponses: Message[] = [];
 
   constructor(id: NodeId, config: WorldNode['config'], confState: ConfState | null, parts: WorldParts) {
     this.id = id;
@@ -82,12 +82,12 @@ export class WorldNode {
     this.parts = parts;
     const metadata = { confState: confState ?? emptyConfState, index: firstIndex, term: 1 };
     const snapshot = confState === null ? null : { data: toBytes(fromText('start')), metadata };
-    this.platter = { hardState: emptyHardState, snapshot, entries: [] };
+    this.durable = { hardState: emptyHardState, snapshot, entries: [] };
     [this.storage, this.machine, this.raw] = this.boot();
   }
 
   private boot(): [MemoryStorage, Machine, RawNode] {
-    const { hardState, snapshot, entries } = this.platter;
+    const { hardState, snapshot, entries } = this.durable;
     const storage = new WorldStorage(() => this.makeSnapshot());
     if (snapshot !== null) storage.applySnapshot(snapshot);
     storage.append(entries);
@@ -107,9 +107,9 @@ export class WorldNode {
     this.inWork = null;
     this.appendWork = [];
     this.applyWork = [];
-    this.answers = [];
+    this.localResponses = [];
     [this.storage, this.machine, this.raw] = this.boot();
-    this.parts.judge.crashes++;
+    this.parts.checker.crashes++;
   }
 
   private makeSnapshot(): Snapshot {
@@ -117,36 +117,36 @@ export class WorldNode {
     return { data: toBytes(fromText(digest)), metadata: { index, term, confState } };
   }
 
-  /** Saves the state machine and drops the log before it, but a few entries for those who lag behind. */
+  /** Snapshots the state machine and compacts the log, keeping a few entries for slow followers. */
   compact(): void {
     const { index } = this.machine;
     const snapshot = this.makeSnapshot();
-    // Raft may still have to read what it doesn't know to be applied.
+    // Raft may still read entries that it has not seen applied.
     const to = Math.min(index, this.raw.appliedIndex) - keptEntries;
     if (index > this.storage.lastIndex() || to <= this.storage.firstIndex() || to < firstIndex) return;
     const made = this.storage.createSnapshot(index, snapshot.metadata.confState, snapshot.data);
     // Nothing new since the last one.
     if (made instanceof RaftError) return;
     this.storage.compact(to);
-    // The log below the snapshot stays on the platter's snapshot: only what follows it is read at boot.
+    // Once the snapshot is durable, a restart reads only the entries after it.
     this.unsynced.push(() => {
-      this.platter.snapshot = snapshot;
-      this.platter.entries = this.platter.entries.filter((entry) => entry.index > index);
+      this.durable.snapshot = snapshot;
+      this.durable.entries = this.durable.entries.filter((entry) => entry.index > index);
     });
   }
 
   hasWork(): boolean {
     const isWaiting = this.inWork !== null || this.appendWork.length + this.applyWork.length > 0;
-    return isWaiting || this.answers.length > 0 || this.raw.hasReady();
+    return isWaiting || this.localResponses.length > 0 || this.raw.hasReady();
   }
 
   /** One step of what the node has to do: a Ready, a sync, a batch of the state machine. */
   workOnce(): void {
-    const answer = this.answers.shift();
+    const localResponse = this.localResponses.shift();
     const append = this.appendWork[0];
     const apply = this.applyWork[0];
     if (this.inWork !== null) this.finish(this.inWork);
-    else if (answer !== undefined) this.raw.step(answer);
+    else if (localResponse !== undefined) this.raw.step(localResponse);
     else if (this.raw.hasReady()) this.begin(this.raw.ready());
     else if (append !== undefined) this.doAppend(append);
     else if (apply !== undefined) this.doApply(apply);
@@ -182,15 +182,15 @@ export class WorldNode {
     this.storage.append(entries);
     this.unsynced.push(() => {
       if (snapshot !== null) {
-        this.platter.snapshot = snapshot;
-        this.platter.entries = [];
+        this.durable.snapshot = snapshot;
+        this.durable.entries = [];
       }
       const first = entries[0];
       if (first !== undefined) {
-        const kept = this.platter.entries.filter((entry) => entry.index < first.index);
-        this.platter.entries = [...kept, ...entries];
+        const kept = this.durable.entries.filter((entry) => entry.index < first.index);
+        this.durable.entries = [...kept, ...entries];
       }
-      if (hardState !== null) this.platter.hardState = hardState;
+      if (hardState !== null) this.durable.hardState = hardState;
     });
   }
 
@@ -201,8 +201,8 @@ export class WorldNode {
   private restore(snapshot: Snapshot): void {
     assert(this.storage.applySnapshot(snapshot) === null, 'a received snapshot is new');
     this.machine = { ...snapshot.metadata, digest: fromBytes(snapshot.data) };
-    this.parts.judge.applied(this.machine.index, this.machine.digest);
-    this.parts.judge.snapshots++;
+    this.parts.checker.applied(this.machine.index, this.machine.digest);
+    this.parts.checker.snapshots++;
   }
 
   private apply(entries: readonly Entry[]): void {
@@ -215,12 +215,12 @@ export class WorldNode {
       if (entry.type !== EntryType.normal) {
         const before = confState;
         confState = this.raw.applyConfChange(confChangeOf(entry));
-        this.parts.judge.reconfigured(before, confState);
+        this.parts.checker.reconfigured(before, confState);
       }
       const content = entry.type === EntryType.normal ? fromBytes(data) : 'conf';
       const digest = `${hash(this.machine.digest)}/${index}:${term}:${content}`;
       this.machine = { index, term, confState, digest };
-      this.parts.judge.applied(index, digest);
+      this.parts.checker.applied(index, digest);
     }
   }
 
@@ -246,7 +246,7 @@ export class WorldNode {
 
   private respond(responses: readonly Message[]): void {
     for (const response of responses) {
-      if (response.to === this.id || isLocalTarget(response.from)) this.answers.push(response);
+      if (response.to === this.id || isLocalTarget(response.from)) this.localResponses.push(response);
       else this.parts.send(response);
     }
   }

@@ -44,7 +44,7 @@ it('one scenario runs etcd, a callback protocol and a Node program, and replays 
     recoveryMs: 1000,
     *workload(client) {
       yield* client.sleep(100);
-      client.note('echoed', yield* client.ask(2, 'which?'));
+      client.note('echoed', yield* client.request(2, 'which?'));
     },
     *nemesis(nemesis) {
       yield* nemesis.sleep(1000);
@@ -53,7 +53,7 @@ it('one scenario runs etcd, a callback protocol and a Node program, and replays 
     check({ services, logs, summary }) {
       expect(services.etcd.keys()).toEqual({ a: 'b' });
       expect(logs('greeted')).toMatchObject([{ machine: 'echo-2', from: 1 }]);
-      expect(logs('echoed').map(({ answer }) => answer)).toEqual([2, 2, 2]);
+      expect(logs('echoed').map(({ response }) => response)).toEqual([2, 2, 2]);
       expect(summary.crashes).toBe(3);
     },
   });
@@ -97,18 +97,18 @@ describe('a workload that calls a Node program over HTTP', () => {
   });
 
   it('distinguishes a complete response from a truncated one and from a refused connection', () => {
-    const answers: unknown[] = [];
+    const results: unknown[] = [];
     run({
       machines: { counter: node(server) },
       nemesis: { faults: [] },
       clients: 1,
       *workload(client) {
         for (const path of ['/echo', '/chunked', '/short', ':81/'])
-          answers.push(yield* client.fetch(`http://counter${path}`, { method: 'PUT', body: 'ü' }));
+          results.push(yield* client.fetch(`http://counter${path}`, { method: 'PUT', body: 'ü' }));
       },
     });
-    expect(answers).toEqual([
-      { status: 'ok', answer: { status: 200, body: 'éü' } },
+    expect(results).toEqual([
+      { status: 'ok', response: { status: 200, body: 'éü' } },
       { status: 'unknown' },
       { status: 'unknown' },
       { status: 'refused' },
@@ -116,7 +116,7 @@ describe('a workload that calls a Node program over HTTP', () => {
   });
 });
 
-it('a runtime written with the public exports is swarmed, shrunk, replayed and shown', () => {
+it('a runtime written with the public exports can be swarmed, shrunk, replayed and viewed', () => {
   write(
     'coroutines.mjs',
     `import { scenario, unique } from 'detcd';
@@ -156,6 +156,6 @@ it('a runtime written with the public exports is swarmed, shrunk, replayed and s
   expect(info.lanes[1]).toMatchObject({ name: 'ids', service: 'ids' });
   expect(existsSync(join(folder, 'small/timeline.html'))).toBe(true);
   expect(detcdIn(folder, 'replay', 'small/trace.detcd', '--scenario', './coroutines.mjs').out).toContain(
-    'SAME',
+    'identical to',
   );
 });

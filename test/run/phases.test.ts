@@ -54,7 +54,7 @@ describe('phases', () => {
     );
   });
 
-  it('a service that never becomes ready fails the run, before what follows from that', () => {
+  it('a service that never becomes ready fails the run, and that violation is listed first', () => {
     const stuck: Service = {
       kind: 'stuck',
       members: 1,
@@ -91,7 +91,7 @@ describe('phases', () => {
 });
 
 describe('always', () => {
-  it('catches a state that has passed by the end, with the line and the time', () => {
+  it('catches a transient violation, with its line and time', () => {
     const { violations } = run({
       ...ticker,
       always: { 'not-one': ({ logs }) => expect(logs('tick')).not.toHaveLength(1) },

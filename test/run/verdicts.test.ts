@@ -17,7 +17,7 @@ const echo = callback(
   ({ log }) => (log('boot {x}', { id: 1 }), { onRequest: (request, respond) => respond(request) }),
 );
 const base = { machines: { echo }, durationMs: 2000, nemesis: { faults: [] } };
-const undecided = ({ checks }: ReturnType<typeof run>): string[] =>
+const inconclusive = ({ checks }: ReturnType<typeof run>): string[] =>
   checks.filter(({ status }) => status === 'unknown').map(({ id }) => id);
 
 function* bounce(nemesis: Nemesis): Script {
@@ -36,15 +36,15 @@ describe('does not pass', () => {
       ...base,
       machines: { closed: callback(() => ({ onRequest: (_, respond) => respond(refused) })) },
       *workload(client) {
-        yield* client.ask(1, 'x');
+        yield* client.request(1, 'x');
       },
       model: { initial: 0, step: () => impossible },
     });
-    expect(undecided(result)).toEqual(['history/linearizability']);
+    expect(inconclusive(result)).toEqual(['history/linearizability']);
   });
 
   it('a run that ends before its nemesis starts', () => {
-    expect(undecided(run({ machines: { etcd: etcd(), echo }, durationMs: 500, nemesis: bounce }))).toEqual([
+    expect(inconclusive(run({ machines: { etcd: etcd(), echo }, durationMs: 500, nemesis: bounce }))).toEqual([
       'scenario/fault-phase',
     ]);
   });
@@ -65,7 +65,7 @@ describe('passes', () => {
       windDownMs: 5000,
       *workload(client) {
         while (!client.over) yield* client.sleep(100);
-        yield* client.ask(1, 'final read');
+        yield* client.request(1, 'final read');
       },
       check: ({ logs }) => logs('boot')[0]?.['id'] === 1,
     });

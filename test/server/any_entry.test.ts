@@ -1,6 +1,6 @@
 /**
- * Whatever a client can send, and whatever a foreign member may have put into the log, has one defined result, the same on every member: on one
- * that was there all the time, on one that is started again and reads its log, and on one that gets a snapshot instead.
+ * Any client request, and any entry proposed by a foreign member, must have the same result on every member.
+ * That includes a member that replays its log after a restart and one that installs a snapshot.
  */
 import { expect, it } from 'vitest';
 import { encodeRaftRequest } from '../../core/api/raft_request.ts';
@@ -30,7 +30,7 @@ function times(count: number, kind: AnyKind): AnyKind[] {
   return Array.from({ length: count }, () => kind);
 }
 
-/** Without a quorum nothing would be applied; and one alarm would end the test for keys. */
+/** Excluded kinds: membership changes could lose the quorum, and an alarm would block all key requests. */
 const disturbing: ReadonlySet<AnyKind> = new Set(['member_remove', 'member_add', 'member_promote', 'alarm']);
 const kinds: readonly AnyKind[] = [
   ...usualKinds.filter((kind) => !disturbing.has(kind)),
@@ -39,7 +39,7 @@ const kinds: readonly AnyKind[] = [
   ...times(10, 'lease_grant'),
 ];
 
-/** All that members must agree on. What v2 nodes have left to live depends on when one looks. */
+/** The state that members must agree on. v2 TTLs are omitted because they depend on the current time. */
 function stateOf({ member }: LocalMember): unknown {
   const { state } = member;
   if (state === null) return null;
@@ -59,13 +59,13 @@ function stateOf({ member }: LocalMember): unknown {
   };
 }
 
-/** An entry of whatever kind, as whoever reaches a member's address may have it proposed. */
+/** An arbitrary entry, such as an untrusted peer could propose. */
 function anyEntry(random: RandomStream, id: number): Entry {
   const text = (): ByteString =>
     random.pick(['', '{', '{}', '[1]', '{"clientURLs":7}', '{"isLearner":true}'].map(fromText));
   const way = random.below(10);
   if (way === 0) {
-    // Not those that are there: without a quorum nothing would be applied.
+    // Avoid the ids of existing members, so that the quorum stays intact.
     const [nodeId, type] = [random.pick([0, 77]) as NodeId, random.pick([1, 2, 3] as const)];
     const data = encodeConfChange(makeConfChange(type, nodeId, toBytes(text())), null);
     return makeEntry(0, 0, random.pick([1, 1, 2] as const), random.chance(1, 4) ? data.subarray(1) : data);
@@ -91,10 +91,10 @@ function anyEntry(random: RandomStream, id: number): Entry {
   return makeEntry(0, 0, 0, random.chance(1, 9) ? data.subarray(random.below(data.length + 1)) : data);
 }
 
-/** Has an entry proposed that no member here would propose, unless the message is refused. */
+/** Proposes an arbitrary entry from a foreign member, unless validation rejects the message. */
 function proposeForeign({ member, config }: LocalMember, random: RandomStream, id: number): void {
   const message = makeProp(config.id, 9 as NodeId, [anyEntry(random, id)]);
-  if (member.untruthOf(message) === null) member.onMessage(message);
+  if (member.invalidMessageReason(message) === null) member.onMessage(message);
 }
 
 function send(
@@ -116,7 +116,7 @@ function send(
   }
 }
 
-it('has one result on every member, also after a restart and by a snapshot', () => {
+it('arbitrary entries produce the same state on every member, including after a restart or a snapshot', () => {
   for (let seed = 1; seed <= runs(1, 60); seed++) {
     const random = new RandomStream(`${seed}/entries`);
     const cluster = new LocalCluster(3, { config: { snapshotCount: 30, catchUpEntries: 5 } });
@@ -142,7 +142,7 @@ it('has one result on every member, also after a restart and by a snapshot', () 
   }
 }, 300_000);
 
-it('what nobody could read comes into no log and no snapshot', () => {
+it('rejects messages with undecodable entries or snapshots before they reach Raft', () => {
   const { member, config } = new LocalCluster(3).elect();
   const to = config.id;
   const from = 9 as NodeId;
@@ -164,12 +164,12 @@ it('what nobody could read comes into no log and no snapshot', () => {
     makeEntry(term, 99, EntryType.confChangeV2),
   ];
   for (const entry of entries) {
-    expect(member.untruthOf(makeProp(to, from, [entry]))).toContain('nobody can read');
-    expect(member.untruthOf(makeApp(to, from, term, term, 98, [entry], 0))).toContain('nobody can read');
+    expect(member.invalidMessageReason(makeProp(to, from, [entry]))).toContain('cannot be decoded');
+    expect(member.invalidMessageReason(makeApp(to, from, term, term, 98, [entry], 0))).toContain('cannot be decoded');
   }
-  expect(member.untruthOf(makeSnap(to, from, term, snapshot(toBytes(junk))))).toContain('nobody can read');
-  expect(member.untruthOf(makeSnap(to, from, term, snapshot(saved)))).toBeNull();
-  // Its own proposal, which a deposed leader has passed back.
-  expect(member.untruthOf(makeProp(to, to, [makeEntry(0, 0)]))).toBeNull();
-  expect(member.untruthOf(makeApp(to, to, term, term, 98, [], 0))).toBe('it comes from nobody else');
+  expect(member.invalidMessageReason(makeSnap(to, from, term, snapshot(toBytes(junk))))).toContain('cannot be decoded');
+  expect(member.invalidMessageReason(makeSnap(to, from, term, snapshot(saved)))).toBeNull();
+  // The member's own proposal, forwarded back by a deposed leader.
+  expect(member.invalidMessageReason(makeProp(to, to, [makeEntry(0, 0)]))).toBeNull();
+  expect(member.invalidMessageReason(makeApp(to, to, term, term, 98, [], 0))).toBe('its sender is missing or is this member');
 });

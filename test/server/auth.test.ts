@@ -18,14 +18,14 @@ function withAuth(
 ): { cluster: LocalCluster; leader: LocalMember } {
   const cluster = new LocalCluster(members, parts);
   const leader = cluster.elect();
-  for (const request of authSetup()) expect(cluster.ask(leader, request).kind).not.toBe('error');
+  for (const request of authSetup()) expect(cluster.call(leader, request).kind).not.toBe('error');
   return { cluster, leader };
 }
 
 function signIn(cluster: LocalCluster, member: LocalMember, name: string): ByteString {
-  const answer = cluster.ask(member, login(name));
-  if (answer.kind !== 'authenticate') throw new Error(JSON.stringify(answer));
-  return answer.authenticate.token;
+  const response = cluster.call(member, login(name));
+  if (response.kind !== 'authenticate') throw new Error(JSON.stringify(response));
+  return response.authenticate.token;
 }
 
 const revokeRole: ClientRequest = {
@@ -35,24 +35,24 @@ const revokeRole: ClientRequest = {
 const addRole = (name: string): ClientRequest => ({ kind: 'role_add', role_add: { name: text(name) } });
 
 describe('tokens', () => {
-  it('the revision of a token is frozen at admission and checked again at apply: revision of auth store is old', () => {
+  it('rejects a request at apply time if the auth revision changed after admission', () => {
     const { cluster, leader } = withAuth();
     const root = signIn(cluster, leader, 'root');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     const alice = signIn(cluster, follower, 'alice');
-    // Admitted by the follower, on its way to the leader while the leader changes auth.
+    // The follower admits the put. Hold the proposal while the leader changes auth.
     const held: Parameters<LocalCluster['deliver']>[1][] = [];
     cluster.filter = (message) => message.type !== MessageType.prop || held.push(message) === 0;
     const id = follower.request(put('mine'), alice);
     cluster.settle();
     cluster.filter = () => true;
-    cluster.ask(leader, addRole('another'), root);
+    cluster.call(leader, addRole('another'), root);
     for (const message of held) cluster.deliver(leader, message);
     cluster.run(300);
     expect(held.length).toBeGreaterThan(0);
-    expect(follower.answers.get(id)).toEqual(errors.authOldRevision);
-    expect(cluster.ask(follower, put('mine'), alice).kind).toBe('put');
+    expect(follower.responses.get(id)).toEqual(errors.authOldRevision);
+    expect(cluster.call(follower, put('mine'), alice).kind).toBe('put');
   });
 
   it('a simple token is 16 letters, a dot and the raft index of its login', () => {
@@ -62,45 +62,45 @@ describe('tokens', () => {
     expect(Number(token.split('.')[1])).toBe(leader.member.appliedIndex);
   });
 
-  it('a simple token waits at a member until that has applied its login', () => {
+  it('a request with a simple token waits until the member has applied its login', () => {
     const { cluster, leader } = withAuth();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.stalled = true;
     const token = signIn(cluster, leader, 'alice');
     const id = follower.request(get('mine', true), token);
     const stream = follower.openStream(10, token);
     follower.member.onWatchRequest(stream.id, watchKey('mine'));
     cluster.run(500);
-    expect(follower.answers.has(id)).toBe(false);
+    expect(follower.responses.has(id)).toBe(false);
     expect(stream.responses).toEqual([]);
     follower.stalled = false;
     cluster.run(500);
-    expect(follower.answers.get(id)?.kind).toBe('range');
+    expect(follower.responses.get(id)?.kind).toBe('range');
     expect(stream.responses).toMatchObject([{ created: true, canceled: false }]);
   });
 
-  it('a simple token ends after 300 s without use, and each use starts it anew', () => {
+  it('a simple token expires after 300 s without use, and each use resets its TTL', () => {
     const { cluster, leader } = withAuth(1);
     const alice = signIn(cluster, leader, 'alice');
     for (let i = 0; i < 3; i++) {
       cluster.run(200_000);
-      expect(cluster.ask(leader, get('mine'), alice).kind).toBe('range');
+      expect(cluster.call(leader, get('mine'), alice).kind).toBe('range');
     }
     cluster.run(301_000);
-    expect(cluster.ask(leader, get('mine'), alice)).toEqual(errors.invalidAuthToken);
+    expect(cluster.call(leader, get('mine'), alice)).toEqual(errors.invalidAuthToken);
   });
 
-  it('a lease can be kept alive as long as the token is good, which each renewal makes last', () => {
+  it('lease renewals need a valid token, and each one resets the token’s TTL', () => {
     const { cluster, leader } = withAuth(1);
     const alice = signIn(cluster, leader, 'alice');
-    cluster.ask(leader, grant(7n, 1000), alice);
+    cluster.call(leader, grant(7n, 1000), alice);
     for (let i = 0; i < 3; i++) {
       cluster.run(200_000);
-      expect(cluster.ask(leader, keepAlive(7n), alice)).toMatchObject({ lease_keep_alive: { TTL: 1000 } });
+      expect(cluster.call(leader, keepAlive(7n), alice)).toMatchObject({ lease_keep_alive: { TTL: 1000 } });
     }
     cluster.run(301_000);
-    expect(cluster.ask(leader, keepAlive(7n), alice)).toEqual(errors.invalidAuthToken);
+    expect(cluster.call(leader, keepAlive(7n), alice)).toEqual(errors.invalidAuthToken);
   });
 
   it('a JWT goes stale with any change of auth', () => {
@@ -109,93 +109,93 @@ describe('tokens', () => {
     const root = signIn(cluster, leader, 'root');
     const alice = signIn(cluster, leader, 'alice');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
-    // No member keeps it: any of them takes it.
-    expect(cluster.ask(follower, put('mine'), alice).kind).toBe('put');
-    cluster.ask(leader, addRole('another'), root);
-    expect(cluster.ask(follower, put('mine'), alice)).toEqual(errors.authOldRevision);
+    if (follower === undefined) throw new Error('expected three members');
+    // JWTs are stateless, so any member accepts one.
+    expect(cluster.call(follower, put('mine'), alice).kind).toBe('put');
+    cluster.call(leader, addRole('another'), root);
+    expect(cluster.call(follower, put('mine'), alice)).toEqual(errors.authOldRevision);
   });
 });
 
-describe('what is not looked at again when it is committed', () => {
-  it('is looked at before, and made sure of: a right that another member knows of already counts', () => {
+describe('permissions that are not fully checked at apply time', () => {
+  it('are checked before proposing, and a denial is confirmed with a read index', () => {
     const { cluster, leader } = withAuth();
     const root = signIn(cluster, leader, 'root');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     const alice = signIn(cluster, follower, 'alice');
-    cluster.ask(leader, grant(7n, 1000), root);
-    cluster.ask(leader, put('hers', 'v', 7n), root);
+    cluster.call(leader, grant(7n, 1000), root);
+    cluster.call(leader, put('hers', 'v', 7n), root);
     const requests: readonly ClientRequest[] = [
       { kind: 'compact', compact: { revision: 1 } },
       keepAlive(7n),
       { kind: 'member_update', member_update: { ID: 1n, peerURLs: [text('http://n1:2380')] } },
     ];
     for (const request of requests)
-      expect(cluster.ask(follower, request, alice)).toEqual(errors.permissionDenied);
+      expect(cluster.call(follower, request, alice)).toEqual(errors.permissionDenied);
     follower.stalled = true;
     const toRoot = { user: text('alice'), role: text('root') };
-    cluster.ask(leader, { kind: 'user_grant_role', user_grant_role: toRoot }, root);
+    cluster.call(leader, { kind: 'user_grant_role', user_grant_role: toRoot }, root);
     const ids = requests.map((request) => follower.request(request, alice));
     cluster.run(300);
-    expect(ids.filter((id) => follower.answers.has(id))).toEqual([]);
+    expect(ids.filter((id) => follower.responses.has(id))).toEqual([]);
     follower.stalled = false;
     cluster.run(500);
-    const [compacted, renewed, updated] = ids.map((id) => follower.answers.get(id));
+    const [compacted, renewed, updated] = ids.map((id) => follower.responses.get(id));
     expect([compacted?.kind, updated?.kind]).toEqual(['compact', 'member_update']);
-    // What is about keys asks for a fresh look at who asks: clients then try again.
+    // Key permissions require the current auth revision. Clients retry on this error.
     expect(renewed).toEqual(errors.authOldRevision);
   });
 
-  it('a transaction whose keys are all in nested ones is refused if rights changed on its way', () => {
+  it('a transaction with keys only in nested txns is rejected if auth changed after admission', () => {
     const { cluster, leader } = withAuth();
     const root = signIn(cluster, leader, 'root');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     const alice = signIn(cluster, follower, 'alice');
     const txnOf = (success: readonly RequestOp[]): RequestOp => ({
       kind: 'txn',
       txn: { compare: [], success, failure: [] },
     });
     const nested = txnOf([txnOf([put('mine')])]);
-    expect(cluster.ask(follower, nested, alice).kind).toBe('txn');
+    expect(cluster.call(follower, nested, alice).kind).toBe('txn');
     const held: Parameters<LocalCluster['deliver']>[1][] = [];
     cluster.filter = (message) => message.type !== MessageType.prop || held.push(message) === 0;
     const id = follower.request(nested, alice);
     cluster.settle();
     cluster.filter = () => true;
-    cluster.ask(leader, revokeRole, root);
+    cluster.call(leader, revokeRole, root);
     for (const message of held) cluster.deliver(leader, message);
     cluster.run(300);
-    expect(follower.answers.get(id)).toEqual(errors.authOldRevision);
+    expect(follower.responses.get(id)).toEqual(errors.authOldRevision);
   });
 });
 
-describe('signing in', () => {
-  it('waits for a linearizable read: a password that was changed elsewhere counts', () => {
+describe('Authenticate', () => {
+  it('waits for a read index, so it sees a password changed through another member', () => {
     const { cluster, leader } = withAuth();
     const root = signIn(cluster, leader, 'root');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.stalled = true;
     const change: ClientRequest = {
       kind: 'user_change_password',
       user_change_password: { name: text('alice'), password: text('other') },
     };
-    cluster.ask(leader, change, root);
+    cluster.call(leader, change, root);
     const id = follower.request(login('alice'));
     cluster.run(300);
-    expect(follower.answers.has(id)).toBe(false);
+    expect(follower.responses.has(id)).toBe(false);
     follower.stalled = false;
     cluster.run(1000);
-    expect(follower.answers.get(id)).toEqual(errors.authFailed);
+    expect(follower.responses.get(id)).toEqual(errors.authFailed);
   });
 
-  it('compares the password again if auth changed between the comparison and the record of the token', () => {
+  it('checks the password again if auth changed before the token was applied', () => {
     const { cluster, leader } = withAuth();
     const root = signIn(cluster, leader, 'root');
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     const held: Parameters<LocalCluster['deliver']>[1][] = [];
     cluster.filter = (message) => message.type !== MessageType.prop || held.push(message) === 0;
     const id = follower.request(login('alice'));
@@ -206,55 +206,55 @@ describe('signing in', () => {
       kind: 'user_change_password',
       user_change_password: { name: text('alice'), password: text('other') },
     };
-    cluster.ask(leader, change, root);
+    cluster.call(leader, change, root);
     for (const message of held) cluster.deliver(leader, message);
     cluster.run(1000);
-    expect(follower.answers.get(id)).toEqual(errors.authFailed);
+    expect(follower.responses.get(id)).toEqual(errors.authFailed);
   });
 });
 
-describe('a member that starts again', () => {
-  it('knows users, roles and permissions from its backend, and the auth revision is the same on all', () => {
+describe('a restarted member', () => {
+  it('loads users, roles and permissions from its backend, with the same auth revision as the others', () => {
     const { cluster, leader } = withAuth();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     cluster.run(500);
     cluster.restart(follower);
     cluster.run(2000);
     const alice = signIn(cluster, follower, 'alice');
-    expect(cluster.ask(follower, put('mine'), alice).kind).toBe('put');
-    expect(cluster.ask(follower, put('other'), alice)).toEqual(errors.permissionDenied);
-    // A second application of what the backend holds would have moved its revision.
+    expect(cluster.call(follower, put('mine'), alice).kind).toBe('put');
+    expect(cluster.call(follower, put('other'), alice)).toEqual(errors.permissionDenied);
+    // Replaying entries that the backend already holds would have advanced its auth revision.
     const root = signIn(cluster, leader, 'root');
-    cluster.ask(leader, revokeRole, root);
+    cluster.call(leader, revokeRole, root);
     cluster.run(200);
-    const answers = cluster.members.map((member) =>
-      cluster.ask(member, put('mine'), signIn(cluster, member, 'alice')),
+    const responses = cluster.members.map((member) =>
+      cluster.call(member, put('mine'), signIn(cluster, member, 'alice')),
     );
-    for (const answer of answers) expect(answer).toEqual(errors.permissionDenied);
+    for (const response of responses) expect(response).toEqual(errors.permissionDenied);
     const hashes = cluster.members.map((member) =>
-      cluster.ask(member, { kind: 'hash', hash: {} }, signIn(cluster, leader, 'root')),
+      cluster.call(member, { kind: 'hash', hash: {} }, signIn(cluster, leader, 'root')),
     );
-    expect(new Set(hashes.map((answer) => (answer.kind === 'hash' ? answer.hash.hash : answer))).size).toBe(
+    expect(new Set(hashes.map((response) => (response.kind === 'hash' ? response.hash.hash : response))).size).toBe(
       1,
     );
   });
 
-  it('goes on ending leases through the log while auth is on', () => {
+  it('still revokes expired leases while auth is enabled', () => {
     const { cluster, leader } = withAuth(1);
-    cluster.ask(leader, grant(7n, 5), signIn(cluster, leader, 'root'));
+    cluster.call(leader, grant(7n, 5), signIn(cluster, leader, 'root'));
     cluster.run(500);
     cluster.restart(leader);
     cluster.elect();
     cluster.run(10_000);
     const root = signIn(cluster, leader, 'root');
-    const answer = cluster.ask(leader, { kind: 'lease_leases', lease_leases: {} }, root);
-    expect(answer).toMatchObject({ lease_leases: { leases: [] } });
+    const response = cluster.call(leader, { kind: 'lease_leases', lease_leases: {} }, root);
+    expect(response).toMatchObject({ lease_leases: { leases: [] } });
   });
 });
 
-describe('applying', () => {
-  it('makes no hash for a user without a password: it would hold up each member for 100 ms', () => {
+describe('applying auth requests', () => {
+  it('does not hash for a no-password user, which would block each member for 100 ms', () => {
     const { auth } = new AuthBench();
     const hash = vi.spyOn(unprotectedHasher, 'hash');
     const user_add = { name: text('guest'), options: { no_password: true } };

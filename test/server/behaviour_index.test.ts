@@ -9,7 +9,7 @@ const testName = /\bit(?:\.each\((?:[^()]|\([^()]*\))*\))?\(\s*(['"`])((?:\\.|(?
 
 const cache = new Map<string, ReadonlySet<string>>();
 
-/** Names of a file's tests, as they are written there. */
+/** The test titles in a file, as written in the source. */
 function testsOf(file: string): ReadonlySet<string> {
   const known = cache.get(file);
   if (known !== undefined) return known;
@@ -19,13 +19,13 @@ function testsOf(file: string): ReadonlySet<string> {
   return names;
 }
 
-describe('what reimplementations usually get wrong', () => {
-  it('has a test for every line, which is there', () => {
+describe('the index of behaviours that etcd reimplementations often get wrong', () => {
+  it('names an existing test for every behaviour', () => {
     const missing = behaviourLines.filter(({ file, test }) => !testsOf(file).has(test));
     expect(missing).toEqual([]);
   });
 
-  it('has lines of every part of the server, each once', () => {
+  it('covers every part of the server, without duplicates', () => {
     const lines = behaviourLines.map(({ section, line }) => `${section}: ${line}`);
     expect(new Set(lines).size).toBe(lines.length);
     const sections = new Set(behaviourLines.map(({ section }) => section));
@@ -34,8 +34,8 @@ describe('what reimplementations usually get wrong', () => {
     expect(lines.length).toBeGreaterThanOrEqual(140);
   });
 
-  it('would notice a line without its test', () => {
-    expect(testsOf('server/requests.test.ts').has('a test that nobody wrote')).toBe(false);
+  it('detects a missing test', () => {
+    expect(testsOf('server/requests.test.ts').has('a test that does not exist')).toBe(false);
     expect(testsOf('server/requests.test.ts').size).toBeGreaterThan(10);
   });
 });

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 
-/** One thing that reimplementations of etcd usually get wrong, and the test that is named after it. */
+/** A behaviour that etcd reimplementations often get wrong, and the test that covers it. */
 export interface BehaviourLine {
   readonly section: string;
   readonly line: string;
-  /** Below test/. */
+  /** Path relative to test/. */
   readonly file: string;
   readonly test: string;
 }

@@ -2,12 +2,12 @@ import { expect, it } from 'vitest';
 import { bugIds, isBugId, noBugs } from '../../core/bugs.ts';
 import { memberDefaults } from '../../core/server/config.ts';
 
-it('no planted bug is on unless somebody turns it on', () => {
+it('no injected bug is enabled by default', () => {
   expect(noBugs.size).toBe(0);
   expect(memberDefaults.bugs).toBe(noBugs);
 });
 
-it('planted bugs are known by their ids only', () => {
+it('isBugId accepts only the ids of injected bugs', () => {
   for (const id of bugIds) expect(isBugId(id)).toBe(true);
   expect(isBugId('toString')).toBe(false);
 });

@@ -8,30 +8,30 @@ import { alarms, get, put } from './requests.ts';
 const status = { kind: 'status', status: {} } as const;
 const list = { kind: 'member_list', member_list: {} } as const;
 
-describe('the version of the cluster', () => {
-  it('before all members are known no request is served: not capable', () => {
+describe('the cluster version', () => {
+  it('rejects all requests with "not capable" until it is decided', () => {
     const cluster = new LocalCluster();
     for (const member of cluster.members) {
       for (const request of [put('x'), get('x'), get('x', true), status, list]) {
         const id = member.request(request);
-        expect(member.answers.get(id)).toEqual(errors.notCapable);
+        expect(member.responses.get(id)).toEqual(errors.notCapable);
       }
     }
     const leader = cluster.elect();
-    expect(cluster.ask(leader, status).kind).toBe('status');
+    expect(cluster.call(leader, status).kind).toBe('status');
   });
 
-  it('is the oldest there is while a member can not be asked, and rises when all have answered', () => {
+  it('is the minimum while a member is unreachable, and rises once all members have responded', () => {
     const cluster = new LocalCluster();
     const [, , absent] = cluster.members;
-    if (absent === undefined) throw new Error('three members');
+    if (absent === undefined) throw new Error('expected three members');
     absent.isolated = true;
     const leader = cluster.elect();
-    expect(cluster.ask(leader, put('x')).kind).toBe('put');
+    expect(cluster.call(leader, put('x')).kind).toBe('put');
     const versionOf = (): string | undefined => {
       leader.member.onPeerCall(requestId(9999), leader.config.id, { kind: 'version' });
-      const told = cluster.peerAnswers.at(-1);
-      return told?.kind === 'version' ? told.cluster : undefined;
+      const reported = cluster.peerResponses.at(-1);
+      return reported?.kind === 'version' ? reported.cluster : undefined;
     };
     expect(versionOf()).toBe('3.0.0');
     absent.isolated = false;
@@ -41,25 +41,25 @@ describe('the version of the cluster', () => {
 
   it.each([
     ['3.4.31', 'capable'],
-    ['3.3.27', 'of the oldest'],
-  ])('members of %s beside ours make a cluster that is %s', (server, kind) => {
+    ['3.3.27', 'at the minimum version'],
+  ])('with peers on etcd %s, the cluster is %s', (server, kind) => {
     const cluster = new LocalCluster();
-    cluster.changeAnswer = (answer) => (answer.kind === 'version' ? { ...answer, server } : answer);
+    cluster.rewritePeerResponse = (response) => (response.kind === 'version' ? { ...response, server } : response);
     const leader = cluster.elect();
-    expect(cluster.ask(leader, put('x')).kind).toBe('put');
-    cluster.changeAnswer = (answer) => answer;
+    expect(cluster.call(leader, put('x')).kind).toBe('put');
+    cluster.rewritePeerResponse = (response) => response;
     leader.member.onPeerCall(requestId(9999), leader.config.id, { kind: 'version' });
     const cluster_version = kind === 'capable' ? '3.4.0' : '3.0.0';
-    expect(cluster.peerAnswers.at(-1)).toMatchObject({ cluster: cluster_version });
+    expect(cluster.peerResponses.at(-1)).toMatchObject({ cluster: cluster_version });
   });
 });
 
 describe('publishing', () => {
-  it('every member tells its name and where clients find it, through the log', () => {
+  it('every member publishes its name and client URLs through the log', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
     cluster.run(1000);
-    expect(cluster.ask(leader, list)).toMatchObject({
+    expect(cluster.call(leader, list)).toMatchObject({
       member_list: {
         members: [1, 2, 3].map((id) => ({
           ID: BigInt(id),
@@ -70,62 +70,62 @@ describe('publishing', () => {
     });
   });
 
-  it('again when the addresses have changed at a start', () => {
+  it('a member publishes again if it restarts with different client URLs', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
     cluster.run(1000);
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     Object.assign(follower.config, { clientUrls: ['http://moved:1'] });
     cluster.restart(follower);
     cluster.run(9000);
-    const answer = cluster.ask(leader, list);
-    const found = answer.kind === 'member_list' ? answer.member_list.members : [];
+    const response = cluster.call(leader, list);
+    const found = response.kind === 'member_list' ? response.member_list.members : [];
     expect(found.find(({ ID }) => ID === BigInt(follower.number))?.clientURLs).toEqual(['http://moved:1']);
   });
 });
 
 describe('the corruption check', () => {
-  it('raises CORRUPT for a member whose data differ, and everybody refuses requests', () => {
+  it('raises CORRUPT for a member whose data differs, after which all members reject requests', () => {
     const cluster = new LocalCluster(3, { config: { corruptCheckMs: 1000 } });
     const leader = cluster.elect();
-    cluster.ask(leader, put('x', 'right'));
+    cluster.call(leader, put('x', 'right'));
     cluster.run(3000);
-    expect(cluster.ask(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
+    expect(cluster.call(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
     const [follower] = cluster.followers();
     const txn = follower?.member.store?.write();
     txn?.put(fromText('x'), fromText('wrong'), 0n);
     txn?.end();
-    cluster.ask(leader, put('y'));
-    cluster.ask(leader, put('z'));
+    cluster.call(leader, put('y'));
+    cluster.call(leader, put('z'));
     cluster.run(3000);
-    expect(cluster.ask(leader, alarms)).toMatchObject({
+    expect(cluster.call(leader, alarms)).toMatchObject({
       alarm: { alarms: [{ memberID: BigInt(follower?.number ?? 0), alarm: 'CORRUPT' }] },
     });
-    for (const member of cluster.members) expect(cluster.ask(member, put('x'))).toEqual(errors.corrupt);
+    for (const member of cluster.members) expect(cluster.call(member, put('x'))).toEqual(errors.corrupt);
   });
 
-  it('a member that lags, or has compacted further, is no corruption', () => {
+  it('does not report a member that lags or has a different compact revision', () => {
     const cluster = new LocalCluster(3, { config: { corruptCheckMs: 1000 } });
     const leader = cluster.elect();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.stalled = true;
-    for (let i = 0; i < 10; i++) cluster.ask(leader, put('x', String(i)));
-    cluster.ask(leader, { kind: 'compact', compact: { revision: 5 } });
+    for (let i = 0; i < 10; i++) cluster.call(leader, put('x', String(i)));
+    cluster.call(leader, { kind: 'compact', compact: { revision: 5 } });
     cluster.run(5000);
     follower.stalled = false;
     cluster.run(5000);
-    expect(cluster.ask(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
+    expect(cluster.call(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
   });
 });
 
 describe('a member that stops', () => {
-  it('tells everybody who waits that the outcome is open', () => {
+  it('fails all pending requests with an unknown outcome', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.stalled = true;
     cluster.filter = () => false;
     const ids = [
@@ -137,7 +137,7 @@ describe('a member that stops', () => {
     const stream = follower.openStream();
     leader.paused = true;
     follower.member.stop();
-    for (const id of ids) expect(follower.answers.get(id)).toEqual(errors.stopped);
+    for (const id of ids) expect(follower.responses.get(id)).toEqual(errors.stopped);
     expect(stream.closed).toBe(errors.stopped.message);
   });
 });

@@ -6,7 +6,7 @@ import { type Message, MessageType } from '../../core/raft/message.ts';
 import { type MemberConfig, memberDefaults } from '../../core/server/config.ts';
 import type { MemberSecurity } from '../../core/server/member.ts';
 import type { MemberObserver } from '../../core/server/observer.ts';
-import type { PeerAnswer, PeerCall } from '../../core/server/ports.ts';
+import type { PeerResponse, PeerCall } from '../../core/server/ports.ts';
 import { type LocalHost, LocalMember } from './local_member.ts';
 
 export interface LocalClusterParts {
@@ -22,23 +22,22 @@ interface Due {
   readonly token: Token;
 }
 
-/** One step for one member, which a paused member does later. */
+/** A unit of work for one member. It is deferred while the member is paused. */
 interface Step {
   readonly to: LocalMember;
   readonly run: () => void;
 }
 
-/** Members in memory on a network without delay and disks that answer at once: time moves only when the test says so. */
+/** An in-memory cluster with no network or disk latency. Time advances only when the test calls `run`. */
 export class LocalCluster implements LocalHost {
   nowNs = 0;
   readonly members: LocalMember[] = [];
-  /** Decides about each message; false: it gets lost. */
+  /** Called for each message. Returning false drops it. */
   filter: (message: Message) => boolean = () => true;
   readonly sent: Message[] = [];
-  /** What members told each other beside raft. */
-  /** What becomes of members' answers to each other on their way. */
-  changeAnswer: (answer: PeerAnswer) => PeerAnswer = (answer) => answer;
-  readonly peerAnswers: PeerAnswer[] = [];
+  /** Rewrites peer responses in transit. */
+  rewritePeerResponse: (response: PeerResponse) => PeerResponse = (response) => response;
+  readonly peerResponses: PeerResponse[] = [];
   private readonly parts: LocalClusterParts;
   private timers: Due[] = [];
   private steps: Step[] = [];
@@ -87,7 +86,7 @@ export class LocalCluster implements LocalHost {
     return member;
   }
 
-  /** Starts a member that was added under this id. */
+  /** Starts the member that was added to the cluster with this id. */
   join(id: number): LocalMember {
     const member = this.make(id, true);
     member.start();
@@ -130,7 +129,7 @@ export class LocalCluster implements LocalHost {
   callPeer(from: LocalMember, toId: NodeId, call: PeerCall, token: Token): void {
     const to = this.members.find(({ number }) => number === toId);
     if (to === undefined || !to.runs || from.isolated || to.isolated) {
-      this.push(from, () => from.member.onPeerAnswer(token, null));
+      this.push(from, () => from.member.onPeerResponse(token, null));
       return;
     }
     const id = requestId(this.nextCall++);
@@ -138,15 +137,15 @@ export class LocalCluster implements LocalHost {
     this.push(to, () => to.member.onPeerCall(id, from.config.id, call));
   }
 
-  answerPeer(id: RequestId, given: PeerAnswer): void {
-    const answer = this.changeAnswer(given);
+  respondToPeer(id: RequestId, given: PeerResponse): void {
+    const response = this.rewritePeerResponse(given);
     const call = this.calls.get(id);
     this.calls.delete(id);
-    this.peerAnswers.push(answer);
+    this.peerResponses.push(response);
     if (call === undefined) return;
     const { from, to, token } = call;
-    const heard = from.isolated || to.isolated ? null : answer;
-    this.push(from, () => from.member.onPeerAnswer(token, heard));
+    const delivered = from.isolated || to.isolated ? null : response;
+    this.push(from, () => from.member.onPeerResponse(token, delivered));
   }
 
   private push(to: LocalMember, work: () => void): void {
@@ -156,7 +155,7 @@ export class LocalCluster implements LocalHost {
 
   // --- time
 
-  /** Does all that can be done without time. */
+  /** Runs all pending work without advancing time. */
   settle(): void {
     if (this.settling) return;
     this.settling = true;
@@ -171,7 +170,7 @@ export class LocalCluster implements LocalHost {
     this.settling = false;
   }
 
-  /** Lets time pass: every timer in its order, and what follows from it. */
+  /** Advances time, firing timers in order and settling after each. */
   run(ms: number, until: () => boolean = () => false): void {
     const endNs = this.nowNs + ms * 1_000_000;
     this.settle();
@@ -195,9 +194,9 @@ export class LocalCluster implements LocalHost {
     return next;
   }
 
-  // --- what a test asks
+  // --- helpers for tests
 
-  /** Runs until somebody leads whom the running members follow, and the cluster takes requests. */
+  /** Runs until there is a leader, other than member `not`, that accepts requests. */
   elect(not = 0): LocalMember {
     const led = (): boolean => {
       const leader = this.leader(not);
@@ -205,14 +204,14 @@ export class LocalCluster implements LocalHost {
     };
     this.run(20_000, led);
     const leader = this.leader(not);
-    if (leader === null) throw new Error('nobody leads');
+    if (leader === null) throw new Error('no leader was elected');
     this.run(500);
     return leader;
   }
 
   private status(member: LocalMember): ClientResponse {
     const id = member.request({ kind: 'status', status: {} });
-    return member.answers.get(id) as ClientResponse;
+    return member.responses.get(id) as ClientResponse;
   }
 
   leader(not = 0): LocalMember | null {
@@ -228,13 +227,13 @@ export class LocalCluster implements LocalHost {
     return this.members.filter((member) => member !== leader);
   }
 
-  /** Asks and waits for the answer, at most this long. */
-  ask(member: LocalMember, request: ClientRequest, token?: ByteString, ms = 15_000): ClientResponse {
+  /** Sends a request and runs until its response arrives. Throws after `ms`. */
+  call(member: LocalMember, request: ClientRequest, token?: ByteString, ms = 15_000): ClientResponse {
     const id = member.request(request, token);
-    this.run(ms, () => member.answers.has(id));
-    const answer = member.answers.get(id);
-    if (answer === undefined) throw new Error(`no answer to ${request.kind} within ${ms} ms`);
-    return answer;
+    this.run(ms, () => member.responses.has(id));
+    const response = member.responses.get(id);
+    if (response === undefined) throw new Error(`no response to ${request.kind} within ${ms} ms`);
+    return response;
   }
 
   crash(member: LocalMember): void {
@@ -242,7 +241,7 @@ export class LocalCluster implements LocalHost {
     for (const [id, { from, to, token }] of this.calls) {
       if (to !== member) continue;
       this.calls.delete(id);
-      this.push(from, () => from.member.onPeerAnswer(token, null));
+      this.push(from, () => from.member.onPeerResponse(token, null));
     }
   }
 

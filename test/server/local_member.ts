@@ -7,18 +7,18 @@ import type { Message } from '../../core/raft/message.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import { Member, type MemberSecurity } from '../../core/server/member.ts';
 import type { MemberObserver } from '../../core/server/observer.ts';
-import type { EtcdPorts, PeerAnswer, PeerCall } from '../../core/server/ports.ts';
+import type { EtcdPorts, PeerResponse, PeerCall } from '../../core/server/ports.ts';
 import { VirtualDisk } from '../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
-/** What a member's ports hand to the cluster around it. */
+/** The cluster, as a member's ports see it. */
 export interface LocalHost {
   readonly nowNs: number;
   arm(member: LocalMember, token: Token, delayNs: number): void;
   send(from: LocalMember, message: Message, database: Uint8Array | null): void;
   callPeer(from: LocalMember, to: NodeId, call: PeerCall, token: Token): void;
-  answerPeer(id: RequestId, answer: PeerAnswer): void;
-  /** Something is to be done for it. */
+  respondToPeer(id: RequestId, response: PeerResponse): void;
+  /** Signals that the member has pending work. */
   wake(): void;
 }
 
@@ -28,23 +28,23 @@ export interface Stream {
   closed: string | null;
 }
 
-/** A member of a cluster in memory: its disk, its clients' answers, and whether it can be reached at all. */
+/** A member of an in-memory cluster, with its disk, its responses to clients and its fault flags. */
 export class LocalMember {
   member!: Member;
   readonly disk: VirtualDisk;
-  readonly answers = new Map<RequestId, ClientResponse>();
+  readonly responses = new Map<RequestId, ClientResponse>();
   readonly streams = new Map<number, Stream>();
   readonly failures: string[] = [];
   readonly log: string[] = [];
   readonly config: MemberConfig;
-  /** Counts starts: what an earlier start armed is void. */
+  /** Incremented on each start and crash, to invalidate earlier timers and messages. */
   incarnation = 0;
   up = false;
-  /** Messages from and to others get lost. */
+  /** If true, all messages to and from this member are dropped. */
   isolated = false;
-  /** Syncs don't complete. */
+  /** If true, syncs do not complete. */
   stalled = false;
-  /** Everything waits: timers, messages, requests. */
+  /** If true, timers, messages and syncs are deferred. */
   paused = false;
   readonly syncs: number[] = [];
   private readonly host: LocalHost;
@@ -107,8 +107,8 @@ export class LocalMember {
         sendWatch: (stream, response) => void this.streams.get(stream)?.responses.push(response),
         closeWatch: (stream, reason) => this.closeStream(stream, reason),
         callPeer: (to, call, token) => host.callPeer(this, to, call, token),
-        answerPeer: (id, answer) => host.answerPeer(id, answer),
-        respond: (request, response) => void this.answers.set(request, response),
+        respondToPeer: (id, response) => host.respondToPeer(id, response),
+        respond: (request, response) => void this.responses.set(request, response),
       },
       disk: this.disk,
       random,
@@ -141,7 +141,7 @@ export class LocalMember {
     if (stream !== undefined) stream.closed = reason;
   }
 
-  /** Power loss without what was not synced. */
+  /** Simulates a power loss that drops unsynced writes. */
   crash(): void {
     this.disk.crash({ below: () => 0 }, 'drop');
     this.syncs.length = 0;
@@ -154,7 +154,7 @@ export class LocalMember {
     return this.up && !this.paused && !this.member.failed;
   }
 
-  /** Completes the oldest sync; false if there is none, or the disk stands still. */
+  /** Completes the oldest sync. Returns false if there is none or the disk is stalled. */
   completeSync(): boolean {
     if (this.stalled || !this.runs) return false;
     const id = this.syncs.shift();

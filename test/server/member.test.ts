@@ -21,31 +21,31 @@ function leading(): SingleMember {
 }
 
 describe('a member', () => {
-  it('answers a write only after its sync is done', () => {
+  it('responds to a write only after it is synced', () => {
     const alone = leading();
     const id = alone.request(put('x', '1'));
-    expect(alone.syncsUnderWay).toBe(1);
-    expect(alone.answers.has(id)).toBe(false);
+    expect(alone.syncsInFlight).toBe(1);
+    expect(alone.responses.has(id)).toBe(false);
     alone.completeSyncs();
-    expect(alone.answers.get(id)).toMatchObject({
+    expect(alone.responses.get(id)).toMatchObject({
       kind: 'put',
       put: { header: { revision: 2, member_id: 1n, cluster_id: 7n } },
     });
   });
 
-  it('with the planted bug answers before: and loses what it answered', () => {
+  it('with the injected bug, responds before the sync and loses an acknowledged write', () => {
     const alone = new SingleMember(1, ['respond-before-fsync']);
     alone.lead();
     const id = alone.request(put('x', '1'));
-    expect(alone.answers.get(id)?.kind).toBe('put');
+    expect(alone.responses.get(id)?.kind).toBe('put');
     alone.restart();
     alone.lead();
     const read = alone.request(get('x'));
     alone.completeSyncs();
-    expect(alone.answers.get(read)).toMatchObject({ kind: 'range', range: { count: 0 } });
+    expect(alone.responses.get(read)).toMatchObject({ kind: 'range', range: { count: 0 } });
   });
 
-  it('has after a power loss what it answered, and not what it had not synced', () => {
+  it('keeps acknowledged writes after a power loss, and loses unsynced ones', () => {
     const alone = leading();
     alone.request(put('x', '1'));
     alone.completeSyncs();
@@ -55,13 +55,13 @@ describe('a member', () => {
     const x = alone.request(get('x'));
     const y = alone.request(get('y'));
     alone.completeSyncs();
-    expect(alone.answers.get(x)).toMatchObject({
+    expect(alone.responses.get(x)).toMatchObject({
       range: { count: 1, kvs: [{ value: '1', mod_revision: 2 }] },
     });
-    expect(alone.answers.get(y)).toMatchObject({ range: { count: 0, header: { revision: 2 } } });
+    expect(alone.responses.get(y)).toMatchObject({ range: { count: 0, header: { revision: 2 } } });
   });
 
-  it('sends nothing that rests on a recovered log before that log is synced', () => {
+  it('sends nothing until its recovered log is synced', () => {
     const follower = new SingleMember(3);
     follower.completeSyncs();
     follower.restart();
@@ -71,45 +71,45 @@ describe('a member', () => {
     expect(follower.sent.map(({ type }) => type)).toEqual([MessageType.heartbeatResp]);
   });
 
-  it('holds requests while nobody leads, and gives up after the timeout with an open outcome', () => {
+  it('queues requests while there is no leader, then times out with an unknown outcome', () => {
     const alone = leading();
-    // Makes durable that what came before is committed.
+    // This write also persists the commit index of the earlier entries.
     alone.request(put('x', '0'));
     alone.completeSyncs();
     alone.restart();
     alone.completeSyncs();
     const id = alone.request(put('x', '1'));
-    expect(alone.answers.has(id)).toBe(false);
-    // It never hears that its vote for itself is on the disk.
+    expect(alone.responses.has(id)).toBe(false);
+    // The sync of its own vote never completes, so it cannot become leader.
     alone.tick(requestTimeoutMs / 100);
-    expect(alone.answers.get(id)).toEqual(errors.timeout);
+    expect(alone.responses.get(id)).toEqual(errors.timeout);
   });
 
-  it('answers nothing before the members have agreed on a version', () => {
+  it('rejects requests until the cluster version is decided', () => {
     const alone = new SingleMember(3);
     alone.completeSyncs();
     const id = alone.request(put('x', '1'));
-    expect(alone.answers.get(id)).toEqual(errors.notCapable);
+    expect(alone.responses.get(id)).toEqual(errors.notCapable);
   });
 
-  it('refuses what etcd refuses before it proposes', () => {
+  it('rejects invalid requests before proposing them, as etcd does', () => {
     const alone = leading();
     const empty = alone.request(put('', '1'));
     const large = alone.request(put('x', 'v'.repeat(requestBytesMax)));
-    expect(alone.answers.get(empty)).toEqual(errors.emptyKey);
-    expect(alone.answers.get(large)).toEqual(errors.requestTooLarge);
-    expect(alone.syncsUnderWay).toBe(0);
+    expect(alone.responses.get(empty)).toEqual(errors.emptyKey);
+    expect(alone.responses.get(large)).toEqual(errors.requestTooLarge);
+    expect(alone.syncsInFlight).toBe(0);
   });
 
-  it('answers a serializable read from its own state, without the log', () => {
+  it('serves a serializable read locally, without the log', () => {
     const alone = leading();
     alone.request(put('x', '1'));
     alone.completeSyncs();
     const id = alone.request({ kind: 'range', range: { key: fromText('x'), serializable: true } });
-    expect(alone.answers.get(id)).toMatchObject({ range: { count: 1 } });
+    expect(alone.responses.get(id)).toMatchObject({ range: { count: 1 } });
   });
 
-  it('stops when a sync fails, and does not trust the disk again', () => {
+  it('stops permanently when a sync fails', () => {
     const alone = leading();
     const id = alone.request(put('x', '1'));
     alone.completeSyncs('EIO');
@@ -117,14 +117,14 @@ describe('a member', () => {
     expect(alone.failures).toEqual([
       'disk: member/wal/0000000000000000-0000000000000000.wal: sync failed: EIO',
     ]);
-    expect(alone.answers.has(id)).toBe(false);
+    expect(alone.responses.has(id)).toBe(false);
   });
 
-  it('starts anew when its very first save was torn before the hard state', () => {
+  it('bootstraps again if its first WAL write was torn before the hard state', () => {
     const alone = new SingleMember();
     alone.completeSyncs();
     const path = `member/wal/${alone.disk.list('member/wal')[0]}`;
-    // Without its last record, the frame of the hard state that commits the first members (24 bytes).
+    // Truncate the last record (24 bytes): the hard state that commits the initial members.
     alone.disk.truncate(path, alone.disk.sizeBytes(path) - 24);
     alone.disk.crash({ below: () => 0 }, 'keep');
     alone.restart();
@@ -133,7 +133,7 @@ describe('a member', () => {
     expect(alone.failures).toEqual([]);
   });
 
-  it('stops on a log that is damaged in its middle, and says where', () => {
+  it('stops on corruption in the middle of the WAL, and reports the location', () => {
     const alone = leading();
     for (let i = 0; i < 20; i++) alone.request(put('x', String(i)));
     alone.completeSyncs();

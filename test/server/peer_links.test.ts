@@ -7,33 +7,33 @@ const own = nodeId(1);
 const peers = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
 const ms = (count: number): number => count * nsPerMs;
 
-describe('whom a member asks whether they are there', () => {
-  it('everybody at first, then who was silent for the interval', () => {
+describe('peer probes', () => {
+  it('are due for all peers at first, then for peers that were silent for the interval', () => {
     const links = new PeerLinks(ms(linkSilenceMs));
     expect(links.due(peers, own, 0)).toEqual([2, 3]);
     expect(links.due(peers, own, ms(linkProbeIntervalMs - 1))).toEqual([]);
-    links.heard(nodeId(2), ms(linkProbeIntervalMs - 1));
+    links.recordContact(nodeId(2), ms(linkProbeIntervalMs - 1));
     expect(links.due(peers, own, ms(linkProbeIntervalMs))).toEqual([3]);
     expect(links.due(peers, own, ms(2 * linkProbeIntervalMs - 2))).toEqual([]);
     expect(links.due(peers, own, ms(2 * linkProbeIntervalMs - 1))).toEqual([2]);
     expect(links.due(peers, own, ms(2 * linkProbeIntervalMs))).toEqual([3]);
   });
 
-  it('a new member at once, also while nobody else is due', () => {
+  it('are due immediately for a new member, even if no other peer is due', () => {
     const links = new PeerLinks(ms(linkSilenceMs));
     links.due(peers, own, 0);
     expect(links.due([...peers, { id: nodeId(4) }], own, ms(1))).toEqual([4]);
   });
 
-  it('says the same as looking at everybody each time', () => {
+  it('match a model that checks every peer on every tick', () => {
     const links = new PeerLinks(ms(linkSilenceMs));
     const latest = new Map<number, number>();
     for (let step = 0; step < 2000; step++) {
       const nowNs = ms(step * 37);
-      // Each peer is heard from in a rhythm of its own, with longer and shorter silences.
+      // Each peer sends at its own irregular intervals.
       for (const id of [2, 3])
         if ((step * id) % (7 * id + Math.floor(step / 100)) === 0) {
-          links.heard(nodeId(id), nowNs);
+          links.recordContact(nodeId(id), nowNs);
           latest.set(id, nowNs);
         }
       const expected = [2, 3].filter(

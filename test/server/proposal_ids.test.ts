@@ -7,15 +7,15 @@ import { firstMemberId, WideIds } from '../../core/serve/config/member_config.ts
 import { ProposalIds, proposalPrefix, Proposer } from '../../core/server/pending.ts';
 import { runs } from '../runs.ts';
 
-describe('the prefix of a member’s proposals', () => {
-  it('is no other member’s, whoever of two knows the other', () => {
+describe('a member’s proposal id prefix', () => {
+  it('is unique if at least one of every two members knows the other', () => {
     const ports = fc.uniqueArray(fc.nat(), { minLength: 2, maxLength: 7 });
     fc.assert(
       fc.property(ports, fc.infiniteStream(fc.boolean()), (all, knows) => {
         const table = new WideIds();
         const members = all.map((port) => table.local(firstMemberId([`http://m:${port}`], 'token')));
         const known = members.map((member) => new Set([member]));
-        // Of every two members at least the later one knows the other.
+        // In every pair, at least the later member knows the earlier one.
         for (let later = 1; later < members.length; later++) {
           for (let earlier = 0; earlier < later; earlier++) {
             known[later]?.add(members[earlier] as NodeId);
@@ -29,7 +29,7 @@ describe('the prefix of a member’s proposals', () => {
     );
   });
 
-  it('differs where ids agree in their low bits, and is the same as ever for small ids', () => {
+  it('differs for ids with equal low bits, and is fixed for small ids', () => {
     const table = new WideIds();
     const [a, b] = [table.local(0xaaaa_5555_1234_7abcn), table.local(0xbbbb_6666_1234_7abcn)];
     expect(a % 64).toBe(b % 64);
@@ -39,8 +39,8 @@ describe('the prefix of a member’s proposals', () => {
   });
 });
 
-describe('ids of proposals', () => {
-  it('grow with time, differ at one time, stay below 2^53, and take the new prefix when the members change', () => {
+describe('proposal ids', () => {
+  it('increase with time, are unique, stay below 2^53, and change prefix when the membership changes', () => {
     const table = new WideIds();
     const [a, b] = [table.local(0xaaaa_5555_1234_7abcn), table.local(0xbbbb_6666_1234_7abcn)];
     let members = [{ id: a }];
@@ -57,15 +57,15 @@ describe('ids of proposals', () => {
   });
 });
 
-it('a txn says that it is to be judged as etcd 3.4 does, if one of those may apply it', () => {
+it('a proposed txn is flagged as34 if an etcd 3.4 member may apply it', () => {
   const proposed: Uint8Array[] = [];
   const node = { leader: nodeId(1), propose: (data: Uint8Array) => void proposed.push(data) };
   const txn = { compare: [], success: [], failure: [] };
-  for (const isAmongOthers of [false, true]) {
+  for (const isMixedCluster of [false, true]) {
     const proposer = new Proposer(
       nodeId(1),
       () => [],
-      () => isAmongOthers,
+      () => isMixedCluster,
     );
     proposer.propose({ kind: 'txn', txn }, null, null, 0);
     proposer.flush(node as unknown as RawNode, 0);

@@ -8,7 +8,7 @@ import { LocalCluster } from './local_cluster.ts';
 import type { LocalMember } from './local_member.ts';
 import { put, removeMember } from './requests.ts';
 
-/** The places that each member passes, in their order. */
+/** A cluster that records, in order, the failpoints that each member reaches. */
 function traced(members: number): {
   cluster: LocalCluster;
   leader: LocalMember;
@@ -30,8 +30,8 @@ const only = (
   wanted: readonly FailpointSite[],
 ): FailpointSite[] => (sites ?? []).filter((site) => wanted.includes(site));
 
-describe('the loop around raft', () => {
-  it('apply starts before its Ready is saved: what is committed a quorum has saved before', () => {
+describe('the Ready loop', () => {
+  it('applies committed entries before it saves the new entries of the same Ready', () => {
     const { cluster, leader, passed } = traced(1);
     cluster.run(1000);
     const sites = passed.get(leader.number) as FailpointSite[];
@@ -41,20 +41,20 @@ describe('the loop around raft', () => {
     sites.length = 0;
     leader.stalled = false;
     leader.completeSync();
-    // The Ready that says that a is committed has b to be saved.
+    // The Ready that commits a also has b to save.
     expect(only(sites, ['beforeApplyOneEntryNormal', 'raftBeforeSave'])).toEqual([
       'beforeApplyOneEntryNormal',
       'raftBeforeSave',
     ]);
   });
 
-  it('what a follower hears of as new and as committed at once is applied after its sync', () => {
+  it('a follower applies an entry that arrives already committed only after syncing it', () => {
     const { cluster, leader, passed } = traced(3);
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     cluster.run(500);
     follower.stalled = true;
-    // The other two commit both while the first is being synced here.
+    // The other two members commit both entries while this one is syncing the first.
     for (const key of ['a', 'b']) {
       leader.request(put(key));
       cluster.settle();
@@ -78,7 +78,7 @@ describe('the loop around raft', () => {
     const [follower] = cluster.followers();
     cluster.run(500);
     for (const sites of passed.values()) sites.length = 0;
-    cluster.ask(leader, put('x'));
+    cluster.call(leader, put('x'));
     const wanted = [
       'raftBeforeLeaderSend',
       'raftBeforeSave',
@@ -97,13 +97,13 @@ describe('the loop around raft', () => {
     ]);
   });
 
-  it('of the MsgAppResps of one batch only the last is sent', () => {
+  it('sends only the last MsgAppResp of a batch', () => {
     const { cluster, leader } = traced(3);
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     cluster.run(500);
     follower.stalled = true;
-    // The first is in work; the others are answered together.
+    // The first entry is being synced. The others are acknowledged together.
     for (let i = 0; i < 5; i++) {
       leader.request(put(`k${i}`));
       cluster.settle();
@@ -111,21 +111,21 @@ describe('the loop around raft', () => {
     cluster.sent.length = 0;
     follower.stalled = false;
     cluster.settle();
-    const answers = cluster.sent.filter(
+    const acknowledgements = cluster.sent.filter(
       ({ type, from }) => type === MessageType.appResp && from === follower.number,
     );
-    expect(answers).toHaveLength(2);
+    expect(acknowledgements).toHaveLength(2);
   });
 
   it('messages to removed members are dropped', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     cluster.run(6000);
     follower.isolated = true;
     cluster.run(6000);
-    expect(cluster.ask(leader, removeMember(follower.number)).kind).toBe('member_remove');
+    expect(cluster.call(leader, removeMember(follower.number)).kind).toBe('member_remove');
     cluster.sent.length = 0;
     cluster.run(3000);
     const toIt = cluster.sent.filter(({ to, from }) => to === follower.number && from !== follower.number);
@@ -134,12 +134,12 @@ describe('the loop around raft', () => {
 });
 
 describe('a snapshot', () => {
-  it('that is taken: the backend is committed, then the file is there, then the log has its record', () => {
+  it('is taken in order: backend commit, snapshot file, WAL record', () => {
     const { cluster, leader, passed } = traced(1);
     const sites = passed.get(leader.number) as FailpointSite[];
     cluster.run(1000);
     sites.length = 0;
-    for (let i = 0; i < 15; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 15; i++) cluster.call(leader, put('x', String(i)));
     const wanted = [
       'beforeCommit',
       'afterCommit',
@@ -151,12 +151,12 @@ describe('a snapshot', () => {
     expect(found.slice(0, 5)).toEqual(wanted);
   });
 
-  it('that is received: file, log, sync, then it becomes the state, then the log is released', () => {
+  it('is installed in order: snapshot file, WAL record, sync, state, WAL release', () => {
     const { cluster, leader, passed } = traced(3);
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.isolated = true;
-    for (let i = 0; i < 40; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 40; i++) cluster.call(leader, put('x', String(i)));
     const sites = passed.get(follower.number) as FailpointSite[];
     sites.length = 0;
     cluster.sent.length = 0;
@@ -180,12 +180,12 @@ describe('a snapshot', () => {
     expect(loop.slice(10, 12)).toEqual(['raftAfterApplySnap', 'raftAfterWALRelease']);
   });
 
-  it('that is sent has the state of now, merged with the message, and the log is not compacted meanwhile', () => {
+  it('is sent with the current state, and blocks log compaction while in flight', () => {
     const { cluster, leader } = traced(3);
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     follower.isolated = true;
-    for (let i = 0; i < 40; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 40; i++) cluster.call(leader, put('x', String(i)));
     cluster.sent.length = 0;
     follower.isolated = false;
     const applied = leader.member.appliedIndex;
@@ -194,9 +194,9 @@ describe('a snapshot', () => {
     expect(sent).toMatchObject({ snapshot: { metadata: { index: applied } } });
     const outbox = new SnapshotOutbox(releaseDelayAfterSnapshotMs);
     outbox.begin(nodeId(2));
-    expect(outbox.isQuiet(1e15)).toBe(false);
+    expect(outbox.allowsCompaction(1e15)).toBe(false);
     outbox.end(nodeId(2), true, 1e15);
-    expect(outbox.isQuiet(1e15)).toBe(false);
-    expect(outbox.isQuiet(2e15)).toBe(true);
+    expect(outbox.allowsCompaction(1e15)).toBe(false);
+    expect(outbox.allowsCompaction(2e15)).toBe(true);
   });
 });

@@ -1,4 +1,4 @@
-/** Requests in short, for tests. */
+/** Shorthand request builders for tests. */
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
@@ -62,17 +62,19 @@ export const watchKey = (key: string, start?: number) =>
     create: { key: text(key), ...(start === undefined ? {} : { start_revision: start }) },
   }) as const;
 
-/** Auth is on, with root and a user who may read and write `mine`, both with the password `pw`. */
+/**
+ * Requests that enable auth with root and alice, who may read and write `mine`. Both have the password `pw`.
+ */
 export function authSetup(): ClientRequest[] {
   const password = text('pw');
   const name = (user: string): ByteString => text(user);
-  const user = (who: string): ClientRequest => ({
+  const user = (username: string): ClientRequest => ({
     kind: 'user_add',
-    user_add: { name: name(who), password },
+    user_add: { name: name(username), password },
   });
-  const give = (who: string, role: string): ClientRequest => ({
+  const give = (username: string, role: string): ClientRequest => ({
     kind: 'user_grant_role',
-    user_grant_role: { user: name(who), role: name(role) },
+    user_grant_role: { user: name(username), role: name(role) },
   });
   const perm = { permType: 'READWRITE', key: text('mine'), range_end: text('') } as const;
   return [

@@ -1,6 +1,7 @@
 /**
- * Who may ask for what while auth is on. The table was got from etcd 3.5.36, the first 3.5 that asks for all of these rights
- * (GHSA-q8m4-xhhv-38mg and CVE-2026-33343), by sending it each of these requests with each of these tokens. 3.4 asks for fewer.
+ * The permissions that each request needs while auth is enabled. The table was recorded by sending each
+ * request with each token to etcd 3.5.36, the first 3.5 release with all of these checks
+ * (GHSA-q8m4-xhhv-38mg, CVE-2026-33343). etcd 3.4 checks less.
  */
 import { expect, it } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
@@ -10,10 +11,13 @@ import type { ByteString } from '../../core/base/bytes.ts';
 import { LocalCluster } from './local_cluster.ts';
 import { addMember, del, get, grant, keepAlive, login, put, revoke, text, timeToLive } from './requests.ts';
 
-/** One letter each for: no token, a bad one, a user without a role, one who may read k, write it, both, and root. */
-type Row = readonly [answers: string, request: ClientRequest];
+/**
+ * The expected results, one letter each for: no token, an invalid token, a user without a role, a reader of
+ * k, a writer of k, a user with both permissions, and root.
+ */
+type Row = readonly [expected: string, request: ClientRequest];
 
-// E user name is empty, B invalid auth token, D permission denied, + whatever else: it was not refused for want of a right.
+// E: user name is empty. B: invalid auth token. D: permission denied. +: not rejected by auth.
 const root = 'EBDDDD+';
 const user = 'EB+++++';
 const reader = 'EBD+D++';
@@ -33,7 +37,7 @@ const alarm = (action: 'GET' | 'ACTIVATE' | 'DEACTIVATE'): ClientRequest => ({
   kind: 'alarm',
   alarm: { action, memberID: 9n, alarm: 'NONE' },
 });
-const userGet = (who: string): ClientRequest => ({ kind: 'user_get', user_get: { name: text(who) } });
+const userGet = (username: string): ClientRequest => ({ kind: 'user_get', user_get: { name: text(username) } });
 const roleGet = (role: string): ClientRequest => ({ kind: 'role_get', role_get: { role: text(role) } });
 
 /** Lease 1 holds k, 2 another key, 3 none. */
@@ -140,17 +144,17 @@ const rights: Readonly<Record<RequestKind, readonly Row[]>> = {
 const users = { none: null, read: 'READ', write: 'WRITE', both: 'READWRITE' } as const;
 
 function setup(): ClientRequest[] {
-  const withRole = (who: string): ClientRequest[] => [
-    { kind: 'user_add', user_add: { name: text(who), password: text('pw') } },
-    { kind: 'role_add', role_add: { name: text(who) } },
-    { kind: 'user_grant_role', user_grant_role: { user: text(who), role: text(who) } },
+  const withRole = (username: string): ClientRequest[] => [
+    { kind: 'user_add', user_add: { name: text(username), password: text('pw') } },
+    { kind: 'role_add', role_add: { name: text(username) } },
+    { kind: 'user_grant_role', user_grant_role: { user: text(username), role: text(username) } },
   ];
-  const permitted = Object.entries(users).flatMap(([who, permType]): ClientRequest[] => {
-    if (permType === null) return withRole(who).slice(0, 1);
+  const permitted = Object.entries(users).flatMap(([username, permType]): ClientRequest[] => {
+    if (permType === null) return withRole(username).slice(0, 1);
     const perm = { permType, key: text('k'), range_end: text('') };
     return [
-      ...withRole(who),
-      { kind: 'role_grant_permission', role_grant_permission: { name: text(who), perm } },
+      ...withRole(username),
+      { kind: 'role_grant_permission', role_grant_permission: { name: text(username), perm } },
     ];
   });
   const leases = [1n, 2n, 3n].map((id) => grant(id, 100_000));
@@ -164,23 +168,23 @@ const letters = new Map([
   [errors.permissionDenied, 'D'],
 ]);
 
-it('every request needs the right that etcd 3.5.36 asks for', () => {
+it('every request needs the same permissions as in etcd 3.5.36', () => {
   const cluster = new LocalCluster(1);
   const member = cluster.elect();
-  for (const request of setup()) expect(cluster.ask(member, request).kind).not.toBe('error');
-  const tokens = [...Object.keys(users), 'root'].map((who): ByteString => {
-    const answer = cluster.ask(member, login(who));
-    return answer.kind === 'authenticate' ? answer.authenticate.token : text('');
+  for (const request of setup()) expect(cluster.call(member, request).kind).not.toBe('error');
+  const tokens = [...Object.keys(users), 'root'].map((username): ByteString => {
+    const response = cluster.call(member, login(username));
+    return response.kind === 'authenticate' ? response.authenticate.token : text('');
   });
   const kinds = Object.keys(rights) as RequestKind[];
   expect(new Set(kinds)).toEqual(new Set(requestKinds));
   for (const kind of kinds) {
     for (const [expected, request] of rights[kind]) {
-      const answers = [undefined, text('bad.1'), ...tokens].map((token) => {
-        const answer = cluster.ask(member, request, token);
-        return letters.get(answer as typeof errors.userEmpty) ?? '+';
+      const results = [undefined, text('bad.1'), ...tokens].map((token) => {
+        const response = cluster.call(member, request, token);
+        return letters.get(response as typeof errors.userEmpty) ?? '+';
       });
-      expect([request, answers.join('')]).toEqual([request, expected]);
+      expect([request, results.join('')]).toEqual([request, expected]);
     }
   }
 });

@@ -14,23 +14,23 @@ import { RandomStream } from '../../sim/world/random.ts';
 
 const always: Random = { below: () => 0 };
 
-/** What a test may put into or around a member. */
+/** Optional overrides and hooks for a test. */
 export interface SingleMemberParts {
   readonly config?: Partial<MemberConfig>;
   readonly observer?: Partial<MemberObserver>;
-  /** The disk to start on; absent: an empty one. */
+  /** Creates the disk to start on. Default: an empty disk. */
   readonly disk?: (host: DiskHost) => VirtualDisk;
-  /** Called after each operation that changes the disk, and after each that makes something durable. */
+  /** Called after each operation that changes the disk or makes data durable. */
   readonly onDiskStep?: () => void;
 }
 
-/** A member alone with its disk: time and the disk's completions move only when the test says so. */
+/** A single member and its disk. The test controls when time advances and syncs complete. */
 export class SingleMember {
   nowNs = 0;
   member: Member;
   readonly disk: VirtualDisk;
   readonly sent: Message[] = [];
-  readonly answers = new Map<RequestId, ClientResponse>();
+  readonly responses = new Map<RequestId, ClientResponse>();
   readonly failures: string[] = [];
   readonly ids = new NodeIdTable();
   private syncs: number[] = [];
@@ -73,8 +73,8 @@ export class SingleMember {
         sendWatch: () => undefined,
         closeWatch: () => undefined,
         callPeer: () => undefined,
-        answerPeer: () => undefined,
-        respond: (request, response) => void this.answers.set(request, response),
+        respondToPeer: () => undefined,
+        respond: (request, response) => void this.responses.set(request, response),
       },
       disk: this.disk,
       random: always,
@@ -96,7 +96,7 @@ export class SingleMember {
       name: `n${i + 1}`,
       peerUrls: [`http://n${i + 1}:2380`],
     }));
-    const who = {
+    const identity = {
       id: nodeId(1),
       name: 'n1',
       clientUrls: ['http://n1:2379'],
@@ -105,26 +105,26 @@ export class SingleMember {
       initialMembers,
       ids: this.ids,
     };
-    const config = { ...memberDefaults, ...who, bugs: this.bugs, ...this.parts.config };
+    const config = { ...memberDefaults, ...identity, bugs: this.bugs, ...this.parts.config };
     const member = new Member(config, ports, observer);
     member.start();
     return member;
   }
 
-  /** Power loss, by default without what was not synced, then a start from the disk. */
+  /** Simulates a power loss, by default dropping unsynced writes, then restarts the member. */
   restart(mode: CrashMode = 'drop', random: Random = always): void {
     this.disk.crash(random, mode);
     this.syncs = [];
     this.member = this.start();
   }
 
-  /** The process ends and starts again; the page cache stays. */
+  /** Restarts the process. The page cache survives. */
   restartProcess(): void {
     this.disk.abandonSyncs();
     this.member = this.start();
   }
 
-  /** Completes every sync that was submitted, and those that follow from them. */
+  /** Completes all submitted syncs, including any that they trigger. */
   completeSyncs(error: DiskErrorCode | null = null): void {
     while (this.completeSync(error));
   }
@@ -138,7 +138,7 @@ export class SingleMember {
     return true;
   }
 
-  get syncsUnderWay(): number {
+  get syncsInFlight(): number {
     return this.syncs.length;
   }
 
@@ -149,7 +149,7 @@ export class SingleMember {
     }
   }
 
-  /** Ticks until the member leads, its disk answering at once. */
+  /** Ticks and completes syncs until the member is the leader. */
   lead(): void {
     for (let i = 0; i < 50 && this.member.role !== 'leader'; i++) {
       this.completeSyncs();

@@ -16,7 +16,7 @@ function request(method: string, path: string, value = '', more: Partial<V2Reque
   });
 }
 
-it('small requests for deep paths, all at once, fill the v2 store no further than its bound; a delete makes room', () => {
+it('concurrent writes to deep paths cannot exceed the v2 size limit, and a delete frees space', () => {
   const cluster = new LocalCluster(1);
   const leader = cluster.elect();
   const bytesAfter = (...requests: V2Request[]): number => {
@@ -32,14 +32,14 @@ it('small requests for deep paths, all at once, fill the v2 store no further tha
   expect(bytesAfter(deep('g'))).toBe(full);
 });
 
-it('one key that is written again and again fills no snapshot with its events', () => {
+it('rewriting one large key keeps the event history in a snapshot bounded', () => {
   const store = new V2Store();
   const large = request('PUT', '/a', 'x'.repeat(1e6));
   for (let i = 0; i < 12; i++) applyV2(store, large, 0n);
   expect(store.save().length).toBeLessThan(v2HistoryBytesMax + 2e6);
 });
 
-it('the size of the tree is kept as it would be counted, and no write adds more than was foreseen', () => {
+it('the tracked tree size matches a recount, and no write adds more than its estimate', () => {
   const paths = fc
     .array(fc.constantFrom('/a', '/"'), { minLength: 1, maxLength: 3 })
     .map((names) => names.join(''));
@@ -53,7 +53,7 @@ it('the size of the tree is kept as it would be counted, and no write adds more 
     fc.property(fc.array(steps), (all) => {
       const store = new V2Store();
       for (const step of all) {
-        // A tilde stands for a byte that is no text.
+        // A tilde stands for an invalid UTF-8 byte.
         const next = { ...request(...step), val: step[2].replaceAll('~', '\xff') as ByteString };
         const foreseen = store.treeBytes + bytesAddedBy(store, next);
         applyV2(store, next, 0n);

@@ -15,17 +15,17 @@ function watch(member: LocalMember, key: string, start?: number, window = 1000):
   return stream;
 }
 
-/** Revisions of all events, in the order in which they came. */
+/** The revisions of all received events, in order. */
 function revisions({ responses }: Stream): number[] {
   return responses.flatMap(({ events }) => events.map(({ kv }) => kv.mod_revision));
 }
 
 describe('a watch at a member', () => {
-  it('its first answer is Created with the revision of now, and events come after it', () => {
+  it('first responds Created with the current revision, then sends events', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
-    cluster.ask(leader, put('x', '1'));
-    cluster.ask(leader, put('x', '2'));
+    cluster.call(leader, put('x', '1'));
+    cluster.call(leader, put('x', '2'));
     const stream = watch(leader, 'x', 2);
     cluster.run(300);
     const [created, ...rest] = stream.responses;
@@ -38,13 +38,13 @@ describe('a watch at a member', () => {
     expect(revisions(stream)).toEqual([2, 3]);
   });
 
-  it('permission is checked when the watcher is made: refused with id -1, and later changes do not end it', () => {
+  it('is checked for permission only at creation, and rejected with id -1', () => {
     const cluster = new LocalCluster(1);
     const leader = cluster.elect();
-    for (const request of authSetup()) cluster.ask(leader, request);
+    for (const request of authSetup()) cluster.call(leader, request);
     const token = (name: string): ReturnType<typeof text> => {
-      const answer = cluster.ask(leader, login(name));
-      return answer.kind === 'authenticate' ? answer.authenticate.token : text('none');
+      const response = cluster.call(leader, login(name));
+      return response.kind === 'authenticate' ? response.authenticate.token : text('none');
     };
     const stream = leader.openStream(100, token('alice'));
     leader.member.onWatchRequest(stream.id, watchKey('forbidden'));
@@ -60,17 +60,17 @@ describe('a watch at a member', () => {
     ]);
     const root = token('root');
     const name = text('alice');
-    cluster.ask(leader, { kind: 'user_revoke_role', user_revoke_role: { name, role: text('reader') } }, root);
-    cluster.ask(leader, put('mine'), root);
+    cluster.call(leader, { kind: 'user_revoke_role', user_revoke_role: { name, role: text('reader') } }, root);
+    cluster.call(leader, put('mine'), root);
     expect(revisions(stream)).toEqual([2]);
   });
 
-  it('a client that takes nothing makes its watchers victims, and nothing is lost when it goes on', () => {
+  it('becomes a victim if the client stops reading, and loses no events when it resumes', () => {
     const cluster = new LocalCluster(1);
     const leader = cluster.elect();
     const stream = watch(leader, 'x', undefined, 1);
     const writes = 3 * watchChannelSlots;
-    for (let i = 0; i < writes; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < writes; i++) cluster.call(leader, put('x', String(i)));
     cluster.run(1000);
     expect(revisions(stream)).toEqual([]);
     const expected = Array.from({ length: writes }, (_, i) => i + 2);
@@ -81,13 +81,13 @@ describe('a watch at a member', () => {
     expect(revisions(stream)).toEqual(expected);
   });
 
-  it('a slow client whose watcher needs compacted revisions is told so, and never jumps over them', () => {
+  it('is canceled, without skipping events, if a slow client needs compacted revisions', () => {
     const cluster = new LocalCluster(1);
     const leader = cluster.elect();
     const stream = watch(leader, 'x', undefined, 1);
     const writes = 3 * watchChannelSlots;
-    for (let i = 0; i < writes; i++) cluster.ask(leader, put('x', String(i)));
-    cluster.ask(leader, compact(writes));
+    for (let i = 0; i < writes; i++) cluster.call(leader, put('x', String(i)));
+    cluster.call(leader, compact(writes));
     cluster.run(1000);
     leader.member.onWatchTaken(stream.id, 10_000);
     cluster.run(1000);
@@ -96,53 +96,53 @@ describe('a watch at a member', () => {
     expect(stream.responses.at(-1)).toMatchObject({ canceled: true, compact_revision: writes });
   });
 
-  it('goes on after the member was replaced by a snapshot, with nothing twice and nothing missed', () => {
+  it('continues after a snapshot is installed, without missing or duplicate events', () => {
     const cluster = new LocalCluster(3, { config: { snapshotCount: 10, catchUpEntries: 2 } });
     const leader = cluster.elect();
     const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('three members');
+    if (follower === undefined) throw new Error('expected three members');
     const stream = watch(follower, 'x');
     const future = watch(follower, 'x', 60);
-    for (let i = 0; i < 5; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 5; i++) cluster.call(leader, put('x', String(i)));
     cluster.run(200);
     expect(revisions(stream)).toEqual([2, 3, 4, 5, 6]);
     follower.isolated = true;
-    for (let i = 0; i < 60; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 60; i++) cluster.call(leader, put('x', String(i)));
     cluster.run(500);
     follower.isolated = false;
     cluster.run(3000);
     expect(cluster.sent.some(({ type }) => type === MessageType.snap)).toBe(true);
-    cluster.ask(leader, put('x', 'last'));
+    cluster.call(leader, put('x', 'last'));
     cluster.run(500);
     const all = Array.from({ length: 66 }, (_, i) => i + 2);
     expect(revisions(stream)).toEqual(all);
     expect(revisions(future)).toEqual(all.filter((revision) => revision >= 60));
   });
 
-  it('a learner takes no watches, and a member without a version none either', () => {
+  it('is rejected by a learner, and before the cluster version is decided', () => {
     const cluster = new LocalCluster();
     const early = cluster.members[0]?.openStream();
     expect(early?.closed).toBe(errors.notCapable.message);
     const leader = cluster.elect();
     cluster.run(6000);
-    cluster.ask(leader, addMember(4, true));
+    cluster.call(leader, addMember(4, true));
     const learner = cluster.join(4);
     cluster.run(1000);
     const stream = learner.openStream();
     expect(stream.closed).toBe(errors.notSupportedForLearner.message);
   });
 
-  it('a progress request is answered when all watchers of the stream are synced', () => {
+  it('responds to a progress request only when all watchers of the stream are synced', () => {
     const cluster = new LocalCluster(1);
     const leader = cluster.elect();
-    for (let i = 0; i < 5; i++) cluster.ask(leader, put('x', String(i)));
+    for (let i = 0; i < 5; i++) cluster.call(leader, put('x', String(i)));
     const stream = watch(leader, 'x', 2);
     leader.member.onWatchRequest(stream.id, { kind: 'progress', progress: {} });
     leader.member.onWatchRequest(stream.id, watchKey('y', 1000));
     cluster.run(300);
     leader.member.onWatchRequest(stream.id, { kind: 'progress', progress: {} });
     cluster.run(300);
-    // Its watcher of a later revision is not there yet: no progress is told.
+    // One watcher starts at a future revision, so no progress is reported.
     expect(stream.responses.filter(({ watch_id, created }) => watch_id === -1 && !created)).toEqual([]);
     leader.member.onWatchRequest(stream.id, { kind: 'cancel', cancel: { watch_id: 1 } });
     leader.member.onWatchRequest(stream.id, { kind: 'progress', progress: {} });

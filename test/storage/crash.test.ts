@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { isThorough, runs } from '../runs.ts';
-import { type Seen, searchCrashes } from './crash_search.ts';
+import { type CrashCoverage, searchCrashes } from './crash_search.ts';
 
-const everyKind: readonly (keyof Seen)[] = [
+const everyKind: readonly (keyof CrashCoverage)[] = [
   'fromSnapshot',
   'unackedKept',
   'tornTail',
@@ -13,7 +13,7 @@ const everyKind: readonly (keyof Seen)[] = [
 ];
 
 it.runIf(isThorough)(
-  'a member has all that it acknowledged and nothing that nobody wrote, wherever it and its next start are crashed',
+  'a member keeps every acknowledged write and invents none, after crashes during operation and recovery',
   () => {
     const size = { runs: runs(3, 12), stepsPerRun: 65, crashesPerRun: runs(11, 40), crashesPerStart: 1 };
     const seen = searchCrashes(size, 'crash');
@@ -22,7 +22,7 @@ it.runIf(isThorough)(
   },
 );
 
-it.runIf(isThorough)('so it is at every single moment of a life, in every way the power can fail', () => {
+it.runIf(isThorough)('the same holds at every crash point of a run, in every power failure mode', () => {
   const size = { runs: 1, stepsPerRun: 60, crashesPerRun: Infinity, crashesPerStart: 2 };
   expect(searchCrashes(size, 'every moment').restarts).toBeGreaterThan(1000);
 });

@@ -1,11 +1,11 @@
-/** Directories of members on their way between simulated disks, real disks and a real etcd. */
+/** Writes a simulated disk image to a real directory, for example for a real etcd to open. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromText } from '../../core/base/bytes.ts';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { keyRange, type KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import { examine, readDirectory } from '../../cli/data_directory/import_directory.ts';
+import { inspectDirectory, readDirectory } from '../../cli/data_directory/import_directory.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
@@ -20,17 +20,17 @@ export function writeImage(image: DiskImage, directory: string): void {
 /** Reads a data directory as `detcd import` does; throws if a member could not start on it. */
 export function importDirectory(directory: string): ImportedDirectory {
   const disk = new ReadOnlyDisk(directory);
-  const examined = examine(disk);
+  const examined = inspectDirectory(disk);
   if (examined.faults.length > 0) throw new Error(examined.faults.join('\n'));
   return readDirectory(disk, examined.wal);
 }
 
-/** What two programs must agree on about one directory. */
+/** The store contents on which detcd and etcd must agree. */
 export interface Contents {
   readonly revision: number;
   readonly compactRevision: number;
   readonly hash: number;
-  /** Every pair, at each of the revisions that were asked for. */
+  /** All pairs at each sampled revision. */
   readonly pairs: ReadonlyMap<number, readonly string[]>;
 }
 

@@ -1,10 +1,10 @@
-/** Directories and etcds that go when the test that asked for them ends. */
+/** Temporary directories and etcd processes that are cleaned up when the test ends. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { EtcdProcess, scratchDirectory } from '../etcd_process.ts';
 
-/** A path in a new directory, where nothing is yet. */
+/** Returns an unused path in a new temporary directory. */
 export function newDirectory(): string {
   const directory = scratchDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -11,14 +11,14 @@ import { newDirectory, startOn } from './directories_in_use.ts';
 
 const samples = 40;
 
-/** Runs a scenario to its end and leaves a member's directory as a killed process would. */
+/** Runs a scenario and writes n2's data directory as a killed process would leave it. */
 function leave(scenario: EtcdScenario, seed: string, durationMs: number, directory: string) {
   const run = openRun({ scenario, seed, durationMs });
   run.finish();
   const disk = clusterOf(run).processes[1]?.disk;
-  if (disk === undefined) throw new Error('there is an n2');
-  // What was written is kept: that an entry is committed is not synced, and a member that goes on alone drops what it does not
-  // know to be committed.
+  if (disk === undefined) throw new Error('n2 does not exist');
+  // Keep unsynced writes. The commit index is not synced, and --force-new-cluster drops entries not known to
+  // be committed.
   writeImage(imageAfterCrash(disk, 'keep', new RandomStream('crash')), directory);
   return contentsOfStore(storeOf(clusterOf(run), 2), samples);
 }
@@ -31,7 +31,7 @@ describe.skipIf(!hasEtcd)('a directory that a simulated member wrote', () => {
     expect(await contentsOfEtcd(etcd, samples)).toEqual(ours);
   });
 
-  it('boots there from a snapshot, takes writes, compacts and defragments', async () => {
+  it('boots in a real etcd from a snapshot, accepts writes, compacts and defragments', async () => {
     const directory = newDirectory();
     const ours = leave(longWayBack, '3', 6000, directory);
     const etcd = await startOn(directory, '--force-new-cluster');

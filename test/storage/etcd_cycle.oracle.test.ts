@@ -19,7 +19,7 @@ import { clusterOf } from '../../sim/services/etcd/service.ts';
 const samples = 60;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-/** Opens a directory in a simulated member alone, before anything is written. */
+/** Boots a single simulated member on a directory and stops before any client writes. */
 function open(directory: string, seed: string): Run {
   const imported = [importDirectory(directory)];
   const run = openRun({
@@ -43,15 +43,16 @@ function leave(run: Run, member: number, mode: CrashMode): { contents: Contents;
   return { contents: contentsOfStore(storeOf(clusterOf(run), member), samples), directory };
 }
 
-describe.skipIf(!hasEtcd)('one directory, two programs', () => {
-  it('ours, then etcd, then ours, thrice: nothing is lost', async () => {
+describe.skipIf(!hasEtcd)('a data directory shared by detcd and etcd', () => {
+  it('loses nothing over three round trips', async () => {
     let { contents, directory } = leave(
       openRun({ scenario: longWayBack, seed: 'cycle', durationMs: 5000 }),
       3,
       'keep',
     );
     for (let round = 1; round <= 3; round++) {
-      // From the second round on it is alone already, and must not drop what it has not heard to be committed.
+      // After round 1 it is already a single-member cluster, and --force-new-cluster could drop entries not
+      // marked committed.
       const alone = round === 1 ? ['--force-new-cluster'] : [];
       const etcd = await startOn(directory, ...alone, '--snapshot-count=40');
       expect(await contentsOfEtcd(etcd, samples)).toEqual(contents);
@@ -69,7 +70,7 @@ describe.skipIf(!hasEtcd)('one directory, two programs', () => {
     }
   });
 
-  it('opens here what etcd wrote: leases, users, alarms, compaction, snapshots, several segments', async () => {
+  it("opens in detcd with etcd's leases, users, alarms, compaction, snapshots and several segments", async () => {
     const directory = newDirectory();
     const etcd = await startOn(directory, '--snapshot-count=50', '--quota-backend-bytes=20000000');
     for (let i = 0; i < 120; i++) {
@@ -87,7 +88,7 @@ describe.skipIf(!hasEtcd)('one directory, two programs', () => {
     etcd.ctl('role', 'add', 'reader');
     etcd.ctl('user', 'add', 'someone:secret');
     etcd.ctl('compact', '60');
-    // Above 64,000,000 bytes a segment ends: with entries that write nothing.
+    // Fill the 64,000,000-byte WAL segment with large txns that write nothing to the store.
     const large = base64('x'.repeat(1_000_000));
     for (let i = 0; i < 70; i++) {
       await etcd.call('kv/txn', {

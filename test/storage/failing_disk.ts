@@ -6,18 +6,18 @@ export type FailingKind = 'write' | 'full' | 'sync' | 'read';
 
 export interface Failure {
   readonly kind: FailingKind;
-  /** Which of its kind fails, from 1 on. */
+  /** The 1-based position of the failing operation among those of its kind. */
   readonly number: number;
 }
 
-/** A disk on which one operation fails, and that notes of what: a write fails with the next sync of its file. */
+/** A disk on which exactly one operation fails. A failed write is reported by the next sync of its file. */
 export class FailingDisk extends VirtualDisk {
   failure: Failure | null = null;
-  /** How many there were. */
+  /** The number of operations so far, by kind. */
   readonly counts: Record<FailingKind, number> = { write: 0, full: 0, sync: 0, read: 0 };
-  /** What failed, once it has. */
+  /** The path of the failed operation, once it has failed. */
   failedPath: string | null = null;
-  /** It was a directory. */
+  /** Whether that path is a directory. */
   directoryFailed = false;
   private readonly syncPaths: string[] = [];
 

@@ -4,8 +4,8 @@ import { type Entry, EntryType, makeEntry } from '../../core/raft/entry.ts';
 import { makeApp, makeSnap, MessageType } from '../../core/raft/message.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { Lone } from './lone.ts';
-import { anyWrite } from './lone_story.ts';
+import { CrashTestMember } from './crash_test_member.ts';
+import { anyWrite } from './random_steps.ts';
 import { Reference } from './reference.ts';
 
 const [self, other] = [nodeId(1), nodeId(2)];
@@ -21,13 +21,15 @@ export interface SentSnapshot {
 export interface Leader {
   readonly reference: Reference;
   readonly log: readonly Entry[];
-  /** After every third entry. */
+  /** A snapshot after every third entry. */
   readonly snapshots: readonly SentSnapshot[];
 }
 
-/** The log begins with the members, as every log of a new cluster does. */
+/**
+ * Builds a leader's log. Like any new cluster's log, it starts with the conf changes that add the members.
+ */
 export function makeLeader(entries: number, seed: string): Leader {
-  const first = new Lone({ peers: 3 });
+  const first = new CrashTestMember({ peers: 3 });
   first.single.completeSyncs();
   const random = new RandomStream(seed);
   const reference = new Reference(new NodeIdTable());
@@ -36,7 +38,7 @@ export function makeLeader(entries: number, seed: string): Leader {
   while (reference.lastIndex < entries) {
     const index = reference.lastIndex + 1;
     const request = anyWrite(random);
-    if (!isRaftRequest(request)) throw new Error('a write goes through the log');
+    if (!isRaftRequest(request)) throw new Error('expected a request that goes through the log');
     // A new leader's first entry is empty.
     const data =
       index === first.log.length + 1 ? [] : [encodeRaftRequest({ header: { ID: index }, request })];
@@ -50,77 +52,80 @@ export function makeLeader(entries: number, seed: string): Leader {
 
 /** A member that is sent parts of a leader's log. */
 export class Follower {
-  readonly lone: Lone;
+  readonly node: CrashTestMember;
   private readonly leader: Leader;
-  readonly told: (string | null)[] = [];
+  readonly transferResults: (string | null)[] = [];
   private committed = 0;
   private sentSeen = 0;
 
-  constructor(leader: Leader, from?: VirtualDisk, momentEvery = 0) {
+  constructor(leader: Leader, from?: VirtualDisk, crashPointEvery = 0) {
     this.leader = leader;
     const disk = from === undefined ? {} : { from };
-    this.lone = new Lone({
+    this.node = new CrashTestMember({
       ...disk,
       peers: 3,
       leaderLog: leader.log,
-      momentEvery,
-      onMoment: () => this.promised(),
+      crashPointEvery,
+      onCrashPoint: () => this.ackedIndex(),
     });
-    if (from === undefined) this.lone.log = this.lone.log.slice(0, 3);
+    if (from === undefined) this.node.log = this.node.log.slice(0, 3);
   }
 
-  /** Index up to which the leader was told that all is durable here. */
-  private promised(): number {
-    // The start itself sends nothing.
-    const lone = this.lone as Lone | undefined;
-    if (lone === undefined) return 0;
-    const { sent } = lone.single;
+  /** Returns the highest index that the follower has acknowledged to the leader. */
+  private ackedIndex(): number {
+    // Called during construction, before the member has sent anything.
+    const node = this.node as CrashTestMember | undefined;
+    if (node === undefined) return 0;
+    const { sent } = node.single;
     for (; this.sentSeen < sent.length; this.sentSeen++) {
       const message = sent[this.sentSeen];
       if (message?.type === MessageType.appResp && !message.reject) {
-        lone.acked = Math.max(lone.acked, message.index);
+        node.acked = Math.max(node.acked, message.index);
       }
     }
-    return lone.acked;
+    return node.acked;
   }
 
   get lastIndex(): number {
-    return this.lone.log.length;
+    return this.node.log.length;
   }
 
-  /** The next entries, and that the leader has committed this much. */
+  /** Sends the next `count` entries and the leader's commit index. */
   append(count: number, commit: number): void {
     const { log } = this.leader;
     const { lastIndex } = this;
     const entries = log.slice(lastIndex, lastIndex + count);
     this.committed = Math.max(this.committed, commit);
     const logTerm = log[lastIndex - 1]?.term ?? 0;
-    this.lone.single.member.onMessage(
+    this.node.single.member.onMessage(
       makeApp(self, other, leaderTerm, logTerm, lastIndex, entries, this.committed),
     );
   }
 
   receive({ message, database }: SentSnapshot): void {
-    this.lone.single.member.onSnapshot(message, database);
+    this.node.single.member.onSnapshot(message, database);
   }
 
-  /** As a real connection brings it. `between` comes before the last piece; what the member says of it is added to `told`. */
+  /**
+   * Streams a snapshot in two chunks, as a real connection does, and calls `between` in between. The member's
+   * verdict (an error message or null) is added to `transferResults`.
+   */
   receiveInPieces({ message, database }: SentSnapshot, between = (): void => undefined): void {
-    const { member } = this.lone.single;
-    const receipt = member.receiveSnapshot(message);
-    if (receipt === null) throw new Error('nothing is taken');
+    const { member } = this.node.single;
+    const transfer = member.receiveSnapshot(message);
+    if (transfer === null) throw new Error('the member refused the snapshot transfer');
     const middle = Math.floor(database.length / 2);
-    receipt.write(database.subarray(0, middle));
+    transfer.write(database.subarray(0, middle));
     between();
-    receipt.write(database.subarray(middle));
-    member.onSnapshotReceived(message, receipt, (refused) => this.told.push(refused));
+    transfer.write(database.subarray(middle));
+    member.onSnapshotReceived(message, transfer, (refused) => this.transferResults.push(refused));
   }
 
-  /** Everything else, until the member has it. */
+  /** Sends the rest of the leader's log until the member has acknowledged it. */
   catchUp(): void {
-    const { single } = this.lone;
-    this.lone.momentEvery = 0;
-    for (let round = 0; round < 10 && this.promised() < this.leader.log.length; round++) {
+    const { single } = this.node;
+    this.node.crashPointEvery = 0;
+    for (let round = 0; round < 10 && this.ackedIndex() < this.leader.log.length; round++) {
       this.append(Infinity, this.leader.log.length);
       single.completeSyncs();
     }

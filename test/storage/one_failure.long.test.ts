@@ -10,7 +10,7 @@ const kinds = [
 ] as const;
 
 it.each(kinds)(
-  '$what fails: the member says which file, stops, and has lost nothing afterwards',
+  '$what fails: the member reports the file, stops, and loses nothing',
   ({ kind }) => {
     const seen = nothingFailed();
     const operations = operationsOf(kind);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { RandomStream } from '../../sim/world/random.ts';
 import { isThorough, runs } from '../runs.ts';
 import { Follower, makeLeader, type SentSnapshot } from './follower.ts';
-import { modes, nothingSeen, searchFollower, tryFollowerCrash } from './follower_search.ts';
+import { modes, emptyFollowerCoverage, searchFollower, tryFollowerCrash } from './follower_search.ts';
 
 const leader = makeLeader(72, 'leader');
 
@@ -12,9 +12,9 @@ function snapshotAt(index: number): SentSnapshot {
   return found;
 }
 
-interface Story {
+interface SnapshotCase {
   readonly name: string;
-  /** Of the last entry in the end, and how many snapshots became the state. */
+  /** The expected last index. `installs` is the expected number of installed snapshots. */
   readonly end: number;
   readonly installs: number;
   readonly play: (follower: Follower) => void;
@@ -22,45 +22,45 @@ interface Story {
 
 function grow(follower: Follower, to: number): void {
   follower.append(to - follower.lastIndex, to);
-  follower.lone.single.completeSyncs();
+  follower.node.single.completeSyncs();
 }
 
-/** A follower that is about to write the file, the record, or to end its own snapshot of entry 15. */
-function whileMaking(completions: number): Story {
+/** Receives a snapshot `completions` syncs into saving the follower's own snapshot of entry 15. */
+function duringLocalSnapshot(completions: number): SnapshotCase {
   return {
-    name: `while an own one is being made, ${completions} syncs into it`,
+    name: `while saving a local snapshot, ${completions} syncs into it`,
     end: 30,
     installs: 1,
     play(follower) {
       follower.append(12, 15);
-      const { single } = follower.lone;
+      const { single } = follower.node;
       for (let i = 0; i < completions; i++) single.completeSync();
       follower.receive(snapshotAt(30));
     },
   };
 }
 
-const stories: readonly Story[] = [
+const cases: readonly SnapshotCase[] = [
   { name: 'once', end: 30, installs: 1, play: (follower) => follower.receive(snapshotAt(30)) },
   {
-    name: 'by a member that has entries of its own behind and before it',
+    name: 'by a member with both committed and uncommitted entries',
     end: 30,
     installs: 1,
     play(follower) {
       grow(follower, 20);
       follower.append(8, 22);
-      follower.lone.commitBackend();
+      follower.node.commitBackend();
       follower.receive(snapshotAt(30));
     },
   },
   {
-    name: 'twice, and then again when it is the state already',
+    name: 'twice, and again after it is installed',
     end: 30,
     installs: 1,
     play(follower) {
       follower.receive(snapshotAt(30));
       follower.receive(snapshotAt(30));
-      follower.lone.single.completeSyncs();
+      follower.node.single.completeSyncs();
       follower.receive(snapshotAt(30));
     },
   },
@@ -92,7 +92,7 @@ const stories: readonly Story[] = [
     },
   },
   {
-    name: 'in pieces, between which a newer one comes in one',
+    name: 'in chunks, with a newer one arriving in between',
     end: 36,
     installs: 1,
     play(follower) {
@@ -100,33 +100,33 @@ const stories: readonly Story[] = [
     },
   },
   {
-    name: 'in pieces, between which the log grows',
+    name: 'in chunks, with the log growing in between',
     end: 30,
     installs: 1,
     play(follower) {
       follower.receiveInPieces(snapshotAt(30), () => grow(follower, 20));
     },
   },
-  ...[0, 1, 2, 4, 5, 6, 7, 8].map(whileMaking),
+  ...[0, 1, 2, 4, 5, 6, 7, 8].map(duringLocalSnapshot),
 ];
 
 describe('a snapshot is received', () => {
-  it.each(stories)(
-    '$name: all of it or nothing, wherever the power fails',
+  it.each(cases)(
+    '$name: it is installed atomically at every crash point',
     ({ name, end, installs, play }) => {
       const follower = new Follower(leader);
-      follower.lone.single.completeSyncs();
-      follower.lone.momentEvery = isThorough ? 1 : 4;
+      follower.node.single.completeSyncs();
+      follower.node.crashPointEvery = isThorough ? 1 : 4;
       play(follower);
-      follower.lone.single.completeSyncs();
-      expect(follower.lone.single.failures).toEqual([]);
-      expect(follower.lone.state).toBe(leader.reference.at(end));
-      expect(follower.lone.installs).toBe(installs);
+      follower.node.single.completeSyncs();
+      expect(follower.node.single.failures).toEqual([]);
+      expect(follower.node.state).toBe(leader.reference.at(end));
+      expect(follower.node.installs).toBe(installs);
       const random = new RandomStream(name);
-      const seen = nothingSeen();
-      for (const moment of follower.lone.moments) {
+      const seen = emptyFollowerCoverage();
+      for (const crashPoint of follower.node.crashPoints) {
         for (const mode of isThorough ? modes : [random.pick(modes)]) {
-          tryFollowerCrash(leader, moment, mode, random, runs(0, 1), seen);
+          tryFollowerCrash(leader, crashPoint, mode, random, runs(0, 1), seen);
         }
       }
       expect(seen.restarts).toBeGreaterThan(3);
@@ -137,27 +137,27 @@ describe('a snapshot is received', () => {
     ['no bytes', () => new Uint8Array(0)],
     ['half of a database', (database: Uint8Array) => database.subarray(0, database.length / 2)],
     ['other bytes', (database: Uint8Array) => database.map((byte) => byte ^ 0x55)],
-  ])('that comes with %s: it is left, and a whole one is taken later', (_what, spoil) => {
+  ])('with %s: it is discarded, and a complete one is accepted later', (_what, spoil) => {
     const follower = new Follower(leader);
-    follower.lone.single.completeSyncs();
+    follower.node.single.completeSyncs();
     const sent = snapshotAt(30);
     follower.receive({ ...sent, database: spoil(sent.database) });
     follower.receiveInPieces({ ...sent, database: spoil(sent.database) });
-    expect(follower.told).toEqual([expect.stringMatching(/./)]);
+    expect(follower.transferResults).toEqual([expect.stringMatching(/./)]);
     const snapFiles = (): readonly string[] =>
-      follower.lone.single.disk.list('member/snap').filter((name) => name.includes('.snap.db'));
+      follower.node.single.disk.list('member/snap').filter((name) => name.includes('.snap.db'));
     expect(snapFiles()).toEqual([]);
-    follower.lone.single.completeSyncs();
-    expect(follower.lone.single.failures).toEqual([]);
-    expect(follower.lone.installs).toBe(0);
+    follower.node.single.completeSyncs();
+    expect(follower.node.single.failures).toEqual([]);
+    expect(follower.node.installs).toBe(0);
     follower.receive(sent);
-    follower.lone.single.completeSyncs();
-    expect(follower.lone.installs).toBe(1);
-    expect(follower.lone.state).toBe(leader.reference.at(30));
+    follower.node.single.completeSyncs();
+    expect(follower.node.installs).toBe(1);
+    expect(follower.node.state).toBe(leader.reference.at(30));
   });
 
-  it.runIf(isThorough)('at any time in the life of a follower', () => {
-    const seen = nothingSeen();
+  it.runIf(isThorough)('at any point of a random run', () => {
+    const seen = emptyFollowerCoverage();
     for (let run = 1; run <= runs(3, 15); run++) {
       searchFollower(leader, new RandomStream(`follower ${run}`), runs(9, 30), 1, seen);
     }

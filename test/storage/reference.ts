@@ -12,15 +12,15 @@ import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { V2Store } from '../../core/store/v2/store.ts';
 import { MemoryDisk } from '../bench/memory_disk.ts';
 
-/** Everything about a store that two of the same log must agree on: revisions, HashKV, and the digest of the present state. */
+/** Summarizes the state on which two stores with the same log must agree: revisions, HashKV and digest. */
 export function stateText(store: MvccStore): string {
   const { currentRevision, compactRevision, digest } = store;
   return `revision ${currentRevision} compacted ${compactRevision} hash ${store.hashKv().hash} digest ${digest}`;
 }
 
 /**
- * A log applied entry by entry, with no raft, no disk and no crash: what a member that has applied up to an index must hold. It also
- * makes the snapshots that a leader with this log would send.
+ * The reference model: applies a log without Raft, a real disk or crashes, and records the expected state
+ * after each entry. It also creates the snapshots that a leader would send.
  */
 export class Reference {
   readonly entries: Entry[] = [];
@@ -79,7 +79,7 @@ export class Reference {
     this.backend.unlock();
   }
 
-  /** The present state as a leader sends it: what goes into the `.snap` file, and the database. */
+  /** Returns the current state as a leader would send it: the Raft snapshot and the database file. */
   snapshot(): { readonly snapshot: Snapshot; readonly database: Uint8Array } {
     const voters = this.membership.list().map(({ id }) => id);
     const confState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
@@ -89,7 +89,7 @@ export class Reference {
   }
 }
 
-/** The same log up to an index, for what happened after a crash. */
+/** Builds a reference model from these entries. */
 export function replayed(ids: NodeIdTable, entries: readonly Entry[]): Reference {
   const reference = new Reference(ids);
   for (const entry of entries) reference.apply(entry);

@@ -12,7 +12,7 @@ export interface Source {
   readonly code: string;
 }
 
-const rooms = ['core', 'sim', 'scenarios', 'cli', 'viz', 'test', 'tools', 'bin'];
+const directories = ['core', 'sim', 'scenarios', 'cli', 'viz', 'test', 'tools', 'bin'];
 
 function walk(directory: string): string[] {
   return readdirSync(directory)
@@ -25,8 +25,8 @@ function walk(directory: string): string[] {
 }
 
 export function sources(pattern: RegExp = /\.ts$/): Source[] {
-  return rooms
-    .flatMap((room) => walk(join(root, room)))
+  return directories
+    .flatMap((directory) => walk(join(root, directory)))
     .map((path) => relative(root, path).replaceAll('\\', '/'))
     .filter((path) => pattern.test(path))
     .map((path) => {
@@ -44,7 +44,9 @@ function withoutComments(text: string): string {
 const importPattern =
   /(?:^|\n)\s*(?:import|export)\s[^;]*?from\s+'([^']+)'|(?:^|\n)\s*import\s+'([^']+)'|import\('([^']+)'\)/g;
 
-/** What a file imports: package names as they are, relative paths resolved from the root. */
+/**
+ * Returns a file's imports: package names unchanged, and relative paths resolved from the repository root.
+ */
 export function importsOf(source: Source): string[] {
   const found: string[] = [];
   for (const match of source.text.matchAll(importPattern)) {

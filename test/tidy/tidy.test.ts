@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { importsOf, type Source, sources } from './sources.ts';
 
 const all = sources();
-const inRoom = (source: Source, ...roomsOf: string[]): boolean =>
-  roomsOf.some((room) => source.path.startsWith(room));
+const isUnder = (source: Source, ...prefixes: string[]): boolean =>
+  prefixes.some((prefix) => source.path.startsWith(prefix));
 const nodeOnly = [
   'core/serve/',
   'sim/runtimes/node/',
@@ -13,11 +13,11 @@ const nodeOnly = [
   'sim/api/',
 ];
 const isDeterministic = (source: Source): boolean =>
-  inRoom(source, 'core/', 'sim/', 'scenarios/') &&
-  (inRoom(source, 'sim/api/pure/') || !inRoom(source, ...nodeOnly));
+  isUnder(source, 'core/', 'sim/', 'scenarios/') &&
+  (isUnder(source, 'sim/api/pure/') || !isUnder(source, ...nodeOnly));
 
-/** Floors of core/, lowest first: a file may import from its own floor's room and from lower floors. */
-const coreFloors = [
+/** The layers of core, lowest first. A file may import from its own layer and from lower ones. */
+const coreLayers = [
   ['core/base', 'core/ports.ts', 'core/limits.ts', 'core/bugs.ts', 'core/version.ts'],
   ['core/raft'],
   ['core/storage'],
@@ -28,7 +28,7 @@ const coreFloors = [
   ['core/serve'],
 ];
 
-/** What of core every room of sim may know: no etcd server, no client, and of raft only the message names. */
+/** The parts of core that all of sim may import. Of etcd they include only raft's message type names. */
 const sharedCore = /^core\/(raft\/message_names\.ts$|base\/|ports\.ts$|limits\.ts$|version\.ts$)/;
 
 /** The directories of sim that know no service or runtime, lowest first. */
@@ -39,42 +39,42 @@ const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search'
 /** Lowest first. The library is above scenarios/ because it runs the catalogue by name. */
 const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/'];
 
-function inRoomOf(path: string, rooms: readonly string[]): boolean {
-  return rooms.some((room) => path.startsWith(room));
+function hasPrefix(path: string, prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => path.startsWith(prefix));
 }
 
-function floorOf(path: string): number {
-  return coreFloors.findIndex((floor) => floor.some((room) => path === room || path.startsWith(`${room}/`)));
+function coreLayerOf(path: string): number {
+  return coreLayers.findIndex((layer) => layer.some((prefix) => path === prefix || path.startsWith(`${prefix}/`)));
 }
 
 function lines(found: readonly string[]): string {
   return found.join('\n');
 }
 
-describe('the house', () => {
-  it('imports go down only within core', () => {
+describe('layering', () => {
+  it('imports within core point downward', () => {
     const wrong = all
-      .filter((source) => inRoom(source, 'core/'))
+      .filter((source) => isUnder(source, 'core/'))
       .flatMap((source) =>
         importsOf(source)
-          .filter((target) => target.startsWith('core/') && floorOf(target) > floorOf(source.path))
+          .filter((target) => target.startsWith('core/') && coreLayerOf(target) > coreLayerOf(source.path))
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');
   });
 
-  it('every file of core is on a floor', () => {
-    const lost = all.filter((source) => inRoom(source, 'core/') && floorOf(source.path) < 0);
+  it('every file of core belongs to a layer', () => {
+    const lost = all.filter((source) => isUnder(source, 'core/') && coreLayerOf(source.path) < 0);
     expect(lines(lost.map((source) => source.path))).toBe('');
   });
 
-  it('raft sees neither wal nor backend, and nobody in core sees sim', () => {
+  it('raft does not import storage, and core imports nothing outside core', () => {
     const wrong = all.flatMap((source) =>
       importsOf(source)
         .filter(
           (target) =>
-            (inRoom(source, 'core/') && /^(sim|scenarios|viz|cli|test)\//.test(target)) ||
-            (inRoom(source, 'core/raft/') && target.startsWith('core/storage/')),
+            (isUnder(source, 'core/') && /^(sim|scenarios|viz|cli|test)\//.test(target)) ||
+            (isUnder(source, 'core/raft/') && target.startsWith('core/storage/')),
         )
         .map((target) => `${source.path} imports ${target}`),
     );
@@ -83,7 +83,7 @@ describe('the house', () => {
 
   it('the generic directories of sim import nothing of etcd', () => {
     const wrong = all
-      .filter((source) => inRoomOf(source.path, generic))
+      .filter((source) => hasPrefix(source.path, generic))
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('core/') && !sharedCore.test(target))
@@ -94,48 +94,48 @@ describe('the house', () => {
 
   it('the generic directories of sim never branch on a kind of service', () => {
     const branch = /(?:[=!]== |case )'(?:etcd|node|callback|redis)'|\b(?:machines|services)\.etcd\b/;
-    const wrong = all.filter(({ path, text }) => inRoomOf(path, generic) && branch.test(text));
+    const wrong = all.filter(({ path, text }) => hasPrefix(path, generic) && branch.test(text));
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
   it('imports between sim, scenarios and cli point downward', () => {
     const layerOf = (path: string): number => layers.findIndex((layer) => path.startsWith(layer));
     const wrong = all
-      .filter((source) => inRoom(source, 'sim/', 'scenarios/', 'cli/'))
+      .filter((source) => isUnder(source, 'sim/', 'scenarios/', 'cli/'))
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
           // The Redis service is the protocol model behind Redis's wire protocol.
           .filter(
             (target) =>
-              !(inRoom(source, 'sim/services/redis/') && target.startsWith('scenarios/models/redis')),
+              !(isUnder(source, 'sim/services/redis/') && target.startsWith('scenarios/models/redis')),
           )
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');
   });
 
-  it('no checker can see the planted bugs', () => {
+  it('no checker imports the injected bugs', () => {
     const wrong = all.filter(
       (source) =>
         source.path.includes('/checkers/') &&
-        inRoom(source, 'sim/') &&
+        isUnder(source, 'sim/') &&
         importsOf(source).some((target) => /^core\/bugs[./]/.test(target)),
     );
     expect(lines(wrong.map((source) => source.path))).toBe('');
   });
 
-  it('the page reads traces and the records of faults; only its worker runs scenarios; nobody imports test', () => {
+  it('the viewer imports only traces and fault types, except in its worker, and the product imports no test', () => {
     const wrong = all.flatMap((source) =>
       importsOf(source)
         .filter((target) => {
-          if (target.startsWith('test/')) return !inRoom(source, 'test/');
-          if (!inRoom(source, 'viz/')) return false;
-          if (inRoom(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
+          if (target.startsWith('test/')) return !isUnder(source, 'test/');
+          if (!isUnder(source, 'viz/')) return false;
+          if (isUnder(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
           return (
             /^(scenarios|core|cli)\//.test(target) ||
             (target.startsWith('sim/') &&
-              !inRoomOf(target, ['sim/base/', 'sim/trace/', 'sim/faults/', 'sim/services/etcd/faults/']))
+              !hasPrefix(target, ['sim/base/', 'sim/trace/', 'sim/faults/', 'sim/services/etcd/faults/']))
           );
         })
         .map((target) => `${source.path} imports ${target}`),
@@ -145,7 +145,7 @@ describe('the house', () => {
 
   it('the pure directories and the viewer import no module of Node', () => {
     const wrong = all
-      .filter((source) => isDeterministic(source) || inRoom(source, 'viz/'))
+      .filter((source) => isDeterministic(source) || isUnder(source, 'viz/'))
       .filter((source) => source.path !== 'viz/vite.config.ts')
       .flatMap((source) =>
         importsOf(source)
@@ -157,7 +157,7 @@ describe('the house', () => {
 });
 
 describe('printing', () => {
-  it('goes through core/serve/host/printing.ts, which lets no terminal be commanded by what others wrote', () => {
+  it('goes through core/serve/host/printing.ts, which escapes control characters in untrusted text', () => {
     const wrong = all.filter(
       ({ path, code }) =>
         /^(core|sim|scenarios|cli)\//.test(path) &&
@@ -167,7 +167,7 @@ describe('printing', () => {
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
-  it('and files of others are opened by sim/api/opened_file.ts', () => {
+  it('and untrusted files are opened only by sim/api/opened_file.ts', () => {
     const wrong = all.filter(
       ({ path, code }) =>
         /^(?:cli\/(?!ctl)|sim\/api\/)/.test(path) &&
@@ -178,7 +178,7 @@ describe('printing', () => {
   });
 });
 
-/** The page that was built; a scenario, which is a program of the person's own; the seeds of its tests. */
+/** These read trusted files: the built viewer, the user's own scenario code, and its saved seeds. */
 const readsOwnFiles = new Set([
   'sim/api/opened_file.ts',
   'sim/api/run_files.ts',
@@ -187,25 +187,25 @@ const readsOwnFiles = new Set([
   'sim/api/user_code.ts',
 ]);
 
-describe('circles', () => {
-  const product = all.filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'));
+describe('import cycles', () => {
+  const product = all.filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'));
   const paths = new Set(product.map((source) => source.path));
   const fileImports = new Map(
     product.map((source) => [source.path, importsOf(source).filter((target) => paths.has(target))]),
   );
 
-  it('no file imports itself by way of others, types included', () => {
-    expect(circles(fileImports)).toEqual([]);
+  it('do not exist between files, including type imports', () => {
+    expect(findCycles(fileImports)).toEqual([]);
   });
 
-  it('no folder does', () => {
+  it('do not exist between directories', () => {
     const folderImports = new Map<string, string[]>();
     for (const [path, targets] of fileImports) {
       const folder = dirname(path);
       const others = targets.map(dirname).filter((other) => other !== folder);
       folderImports.set(folder, [...(folderImports.get(folder) ?? []), ...others]);
     }
-    expect(circles(folderImports)).toEqual([]);
+    expect(findCycles(folderImports)).toEqual([]);
   });
 });
 
@@ -222,7 +222,7 @@ describe('determinism', () => {
     [/\bWeakRef\b|\bFinalizationRegistry\b/, 'depends on the garbage collector'],
   ];
 
-  it('core, sim and scenarios hold nothing that differs between two runs', () => {
+  it('core, sim and scenarios use no source of nondeterminism', () => {
     const found = all
       .filter(isDeterministic)
       .flatMap((source) =>
@@ -239,15 +239,15 @@ describe('determinism', () => {
 });
 
 describe('bundling', () => {
-  /** Calls that a bundler takes for pure, so that it drops them where nobody takes their value. */
+  /** Calls that a bundler considers pure, and drops if their result is unused. */
   const pure =
     /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|set|deleteP|revoke)\w+)?)\([^;]*\);/gm;
   const isStatement = (code: string, at: number): boolean =>
     /[;{}]\s*$/.test(code.slice(Math.max(0, at - 200), at));
 
-  it('no call is there only for what it throws: the bundled program would not have it', () => {
+  it('no pure call is used only for its exception, because a bundler may drop it', () => {
     const wrong = all
-      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'))
+      .filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'))
       .flatMap(({ path, code }) =>
         [...code.matchAll(pure)]
           .filter(({ index }) => isStatement(code, index))
@@ -258,8 +258,8 @@ describe('bundling', () => {
   });
 });
 
-/** The groups of names that reach each other (Tarjan 1972). */
-function circles(edges: ReadonlyMap<string, readonly string[]>): string[] {
+/** Returns the strongly connected components with more than one node (Tarjan 1972). */
+function findCycles(edges: ReadonlyMap<string, readonly string[]>): string[] {
   const order = new Map<string, number>();
   const lowest = new Map<string, number>();
   const path: string[] = [];
@@ -275,8 +275,8 @@ function circles(edges: ReadonlyMap<string, readonly string[]>): string[] {
     }
     lowest.set(name, low);
     if (low === own) {
-      const circle = path.splice(path.indexOf(name));
-      if (circle.length > 1) found.push(circle.toSorted(compareText).join(' <-> '));
+      const cycle = path.splice(path.indexOf(name));
+      if (cycle.length > 1) found.push(cycle.toSorted(compareText).join(' <-> '));
     }
     return low;
   };

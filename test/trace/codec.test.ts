@@ -53,7 +53,7 @@ function traceOf(list: readonly Row[], texts: readonly string[] = []): Trace {
 }
 
 describe('trace file', () => {
-  it('comes back as it was written', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(rows, fc.array(fc.string({ unit: 'binary' }), { maxLength: 20 }), (list, texts) => {
         const trace = traceOf(list, texts);
@@ -72,7 +72,7 @@ describe('trace file', () => {
     );
   });
 
-  it('any flipped bit is found, and the message says where', () => {
+  it('detects any flipped bit', () => {
     const trace = traceOf(
       Array.from({ length: 30 }, (_, i) => ({
         kind: i % 5,
@@ -93,7 +93,7 @@ describe('trace file', () => {
     );
   });
 
-  it('any cut is found', () => {
+  it('detects truncation at any length', () => {
     const trace = traceOf([{ kind: 0, lane: 1, gapNs: 1, back: 0, args: [1] }]);
     const bytes = encodeRunFile({ info: runInfoFor(trace), trace });
     for (let length = 0; length < bytes.length; length++) {
@@ -101,7 +101,7 @@ describe('trace file', () => {
     }
   });
 
-  it('a foreign file and another version are named as such', () => {
+  it('reports a foreign file and an unsupported version', () => {
     const trace = new Trace();
     const bytes = encodeRunFile({ info: runInfoFor(trace), trace });
     expect(() => decodeRunFile(new TextEncoder().encode('%PDF-1.7 and so on'))).toThrow(
@@ -113,7 +113,7 @@ describe('trace file', () => {
     expect(() => decodeRunFile(newer)).toThrow('expected trace format version 2, found 99');
   });
 
-  it('a head that lacks something is refused by name', () => {
+  it('rejects a header with a missing field, and names the field', () => {
     const trace = new Trace();
     for (const name of ['options', 'faultSchedule', 'digest']) {
       const info = { ...runInfoFor(trace), [name]: undefined };
@@ -122,7 +122,7 @@ describe('trace file', () => {
     }
   });
 
-  it('rows that do not give the digest in the head are refused', () => {
+  it("rejects events that do not match the header's digest", () => {
     const trace = traceOf([{ kind: 0, lane: 1, gapNs: 1, back: 0, args: [1] }]);
     const info = { ...runInfoFor(trace), digest: '0123456789abcdef' };
     expect(() => decodeRunFile(encodeRunFile({ info, trace }))).toThrow('expected digest 0123456789abcdef');
@@ -172,7 +172,7 @@ describe('digest', () => {
     );
   });
 
-  it('a trace that goes on differs where the shorter one ends', () => {
+  it('a longer trace differs from its prefix where the prefix ends', () => {
     const short = new Trace();
     const long = new Trace();
     for (let i = 0; i < 10; i++) short.add(1, 1, -1, i, 0, 0);

@@ -1,12 +1,12 @@
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 
-/** A complete head for a trace made by a test. */
+/** A complete header for a trace that a test has built. */
 export function runInfoFor(trace: Trace): RunInfo {
   return {
     build: '0.0.0',
     scenario: 'made-by-a-test',
-    sentence: 'Nothing happens.',
+    description: 'Nothing happens.',
     seed: '1',
     options: { members: 1, clients: 1, durationMs: 1000, bugs: [] },
     faultSchedule: [],

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Branches, without } from '../../viz/live/workshop.ts';
+import { Branches, without } from '../../viz/live/workspace.ts';
 
 describe('branches', () => {
-  it('are a tree of named runs, of which one is shown', () => {
+  it('form a tree of named runs, one of which is displayed', () => {
     const branches = new Branches('the run', 'a');
     branches.add('crash n1', 5, 'b');
     branches.add('crash n2', 7, 'c');
@@ -22,7 +22,7 @@ describe('branches', () => {
     expect(() => branches.show(9)).toThrow(RangeError);
   });
 
-  it('without one intervention leave where it was', () => {
+  it('removing a fault returns the remaining schedule and the time of the fork', () => {
     const list = [
       { atNs: 3, kind: 'heal' },
       { atNs: 8, kind: 'pause', member: 1 },

@@ -9,108 +9,108 @@ import {
   isFuture,
   isPast,
 } from '../../viz/model/cone.ts';
-import { TraceStory } from './story.ts';
+import { TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
 const memberLanes = [1, 2, 3];
 
-function orderOf({ trace }: TraceStory): CausalOrder {
+function orderOf({ trace }: TraceBuilder): CausalOrder {
   return causalOrder(trace, memberLanes);
 }
 
-function pastOf(story: TraceStory, event: number, hops = Infinity): number[] {
-  const order = orderOf(story);
-  const cone = coneOf(story.trace, order, event, hops);
-  return eventsWhere(story, (at) => isPast(order, cone, at));
+function pastOf(builder: TraceBuilder, event: number, hops = Infinity): number[] {
+  const order = orderOf(builder);
+  const cone = coneOf(builder.trace, order, event, hops);
+  return eventsWhere(builder, (at) => isPast(order, cone, at));
 }
 
-function futureOf(story: TraceStory, event: number, hops = Infinity): number[] {
-  const order = orderOf(story);
-  const cone = coneOf(story.trace, order, event, hops);
-  return eventsWhere(story, (at) => isFuture(order, cone, at));
+function futureOf(builder: TraceBuilder, event: number, hops = Infinity): number[] {
+  const order = orderOf(builder);
+  const cone = coneOf(builder.trace, order, event, hops);
+  return eventsWhere(builder, (at) => isFuture(order, cone, at));
 }
 
-function eventsWhere({ trace }: TraceStory, wanted: (event: number) => boolean): number[] {
+function eventsWhere({ trace }: TraceBuilder, wanted: (event: number) => boolean): number[] {
   return Array.from({ length: trace.length }, (_, event) => event).filter(wanted);
 }
 
 describe('the causal cone', () => {
-  it('goes along lanes and messages, and leaves out what is only at the same time', () => {
-    const story = new TraceStory();
-    const boots = [1, 2, 3].map((lane) => story.at(0, lane, 'boot'));
-    const aside = story.at(1, 3, 'role', { role: 2 });
-    const send = story.at(2, 1, 'send', { to: 2, type: 3 });
-    const later = story.at(3, 1, 'commit', { index: 1 });
-    const delivery = story.at(4, 2, 'deliver', { from: 1, type: 3 }, send);
-    expect(pastOf(story, delivery)).toEqual([boots[0], boots[1], send, delivery]);
-    expect(futureOf(story, send)).toEqual([send, later, delivery]);
-    expect(pastOf(story, later)).toEqual([boots[0], send, later]);
-    expect(futureOf(story, aside)).toEqual([aside]);
+  it('follows lanes and messages, and excludes concurrent events', () => {
+    const builder = new TraceBuilder();
+    const boots = [1, 2, 3].map((lane) => builder.at(0, lane, 'boot'));
+    const aside = builder.at(1, 3, 'role', { role: 2 });
+    const send = builder.at(2, 1, 'send', { to: 2, type: 3 });
+    const later = builder.at(3, 1, 'commit', { index: 1 });
+    const delivery = builder.at(4, 2, 'deliver', { from: 1, type: 3 }, send);
+    expect(pastOf(builder, delivery)).toEqual([boots[0], boots[1], send, delivery]);
+    expect(futureOf(builder, send)).toEqual([send, later, delivery]);
+    expect(pastOf(builder, later)).toEqual([boots[0], send, later]);
+    expect(futureOf(builder, aside)).toEqual([aside]);
   });
 
-  it('ends after so many messages', () => {
-    const story = new TraceStory();
-    const first = story.at(0, 1, 'send', { to: 2 });
-    const second = story.at(1, 2, 'deliver', { from: 1 }, first);
-    const forwarded = story.at(2, 2, 'send', { to: 3 }, second);
-    const third = story.at(3, 3, 'deliver', { from: 2 }, forwarded);
-    expect(pastOf(story, third, 0)).toEqual([third]);
-    expect(pastOf(story, third, 1)).toEqual([second, forwarded, third]);
-    expect(pastOf(story, third, 2)).toEqual([first, second, forwarded, third]);
-    expect(futureOf(story, first, 1)).toEqual([first, second, forwarded]);
-    expect(futureOf(story, first, 2)).toEqual([first, second, forwarded, third]);
+  it('stops at the hop limit', () => {
+    const builder = new TraceBuilder();
+    const first = builder.at(0, 1, 'send', { to: 2 });
+    const second = builder.at(1, 2, 'deliver', { from: 1 }, first);
+    const forwarded = builder.at(2, 2, 'send', { to: 3 }, second);
+    const third = builder.at(3, 3, 'deliver', { from: 2 }, forwarded);
+    expect(pastOf(builder, third, 0)).toEqual([third]);
+    expect(pastOf(builder, third, 1)).toEqual([second, forwarded, third]);
+    expect(pastOf(builder, third, 2)).toEqual([first, second, forwarded, third]);
+    expect(futureOf(builder, first, 1)).toEqual([first, second, forwarded]);
+    expect(futureOf(builder, first, 2)).toEqual([first, second, forwarded, third]);
   });
 
-  it('follows, after a loss of power, only from the last write that was on the disk', () => {
-    const story = new TraceStory();
-    story.at(0, 1, 'boot');
-    const kept = story.at(1, 1, 'write', { file: 'wal', bytes: 8 });
-    const start = story.at(2, 1, 'syncStart', { file: 'wal' });
-    const heard = story.at(3, 1, 'deliver', { from: 2 }, story.at(3, 2, 'send', { to: 1 }));
-    const lost = story.at(4, 1, 'write', { file: 'wal', bytes: 8 });
-    story.at(5, 1, 'syncDone', { file: 'wal', error: 0 }, start);
-    const crash = story.at(6, 1, 'crash', { keptSectors: 0 });
-    const reboot = story.at(7, 1, 'boot', { incarnation: 2 });
-    const past = pastOf(story, reboot);
+  it('links a restart after power loss only to the last durable write', () => {
+    const builder = new TraceBuilder();
+    builder.at(0, 1, 'boot');
+    const kept = builder.at(1, 1, 'write', { file: 'wal', bytes: 8 });
+    const start = builder.at(2, 1, 'syncStart', { file: 'wal' });
+    const received = builder.at(3, 1, 'deliver', { from: 2 }, builder.at(3, 2, 'send', { to: 1 }));
+    const lost = builder.at(4, 1, 'write', { file: 'wal', bytes: 8 });
+    builder.at(5, 1, 'syncDone', { file: 'wal', error: 0 }, start);
+    const crash = builder.at(6, 1, 'crash', { keptSectors: 0 });
+    const reboot = builder.at(7, 1, 'boot', { incarnation: 2 });
+    const past = pastOf(builder, reboot);
     expect(past).toContain(kept);
-    for (const gone of [start, heard, lost, crash]) expect(past).not.toContain(gone);
-    expect(futureOf(story, lost)).not.toContain(reboot);
-    expect(futureOf(story, kept)).toContain(reboot);
+    for (const gone of [start, received, lost, crash]) expect(past).not.toContain(gone);
+    expect(futureOf(builder, lost)).not.toContain(reboot);
+    expect(futureOf(builder, kept)).toContain(reboot);
   });
 
-  it('follows from the last write of all where the disk kept sectors, and from the end of a clean stop', () => {
-    const story = new TraceStory();
-    story.at(0, 1, 'boot');
-    const cached = story.at(1, 1, 'write', { file: 'wal', bytes: 8 });
-    const after = story.at(2, 1, 'commit', { index: 1 });
-    story.at(3, 1, 'crash', { keptSectors: 2 });
-    const second = story.at(4, 1, 'boot', { incarnation: 2 });
-    expect(pastOf(story, second)).toContain(cached);
-    expect(pastOf(story, second)).not.toContain(after);
-    const stopped = story.at(5, 1, 'stopped');
-    const third = story.at(6, 1, 'boot', { incarnation: 3 });
-    expect(pastOf(story, third)).toContain(stopped);
+  it('links a restart to the last write if sectors survived, and to a clean shutdown', () => {
+    const builder = new TraceBuilder();
+    builder.at(0, 1, 'boot');
+    const cached = builder.at(1, 1, 'write', { file: 'wal', bytes: 8 });
+    const after = builder.at(2, 1, 'commit', { index: 1 });
+    builder.at(3, 1, 'crash', { keptSectors: 2 });
+    const second = builder.at(4, 1, 'boot', { incarnation: 2 });
+    expect(pastOf(builder, second)).toContain(cached);
+    expect(pastOf(builder, second)).not.toContain(after);
+    const stopped = builder.at(5, 1, 'stopped');
+    const third = builder.at(6, 1, 'boot', { incarnation: 3 });
+    expect(pastOf(builder, third)).toContain(stopped);
   });
 
-  it('goes with a disk that is swapped, and not through one that is wiped', () => {
-    const story = new TraceStory();
-    for (const lane of [1, 2]) story.at(0, lane, 'boot');
+  it('follows a swapped disk, and ends at a wiped one', () => {
+    const builder = new TraceBuilder();
+    for (const lane of [1, 2]) builder.at(0, lane, 'boot');
     const written = [1, 2].map((lane) => {
-      const write = story.at(1, lane, 'write', { file: 'wal', bytes: 8 });
-      story.at(3, lane, 'syncDone', { file: 'wal' }, story.at(2, lane, 'syncStart', { file: 'wal' }));
-      story.at(4, lane, 'crash');
+      const write = builder.at(1, lane, 'write', { file: 'wal', bytes: 8 });
+      builder.at(3, lane, 'syncDone', { file: 'wal' }, builder.at(2, lane, 'syncStart', { file: 'wal' }));
+      builder.at(4, lane, 'crash');
       return write;
     });
-    story.at(5, 0, 'fault', { text: '{"kind":"diskSwap","members":[1,2]}' });
-    const swapped = story.at(6, 1, 'boot', { incarnation: 2 });
-    expect(pastOf(story, swapped)).toContain(written[1]);
-    expect(pastOf(story, swapped)).not.toContain(written[0]);
-    story.at(7, 2, 'diskFault', { text: 'wiped' });
-    const empty = story.at(8, 2, 'boot', { incarnation: 2 });
-    expect(pastOf(story, empty)).toEqual([empty]);
+    builder.at(5, 0, 'fault', { text: '{"kind":"diskSwap","members":[1,2]}' });
+    const swapped = builder.at(6, 1, 'boot', { incarnation: 2 });
+    expect(pastOf(builder, swapped)).toContain(written[1]);
+    expect(pastOf(builder, swapped)).not.toContain(written[0]);
+    builder.at(7, 2, 'diskFault', { text: 'wiped' });
+    const empty = builder.at(8, 2, 'boot', { incarnation: 2 });
+    expect(pastOf(builder, empty)).toEqual([empty]);
   });
 
-  it('is on both sides what a search along every edge finds', () => {
+  it('matches a graph search in both directions', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1e9 }),
@@ -122,7 +122,7 @@ describe('the causal cone', () => {
     );
   });
 
-  it('counts what it holds', () => {
+  it('counts its events', () => {
     const { trace } = syntheticRun({ events: 3000, seed: 5 });
     const order = causalOrder(trace, memberLanes);
     const cone = coneOf(trace, order, 1500);
@@ -131,7 +131,7 @@ describe('the causal cone', () => {
   });
 });
 
-/** Breadth first along the edges that the order says there are. */
+/** Compares the cone with a breadth-first search over the causal order's edges. */
 function checkSearch(seed: number, pick: number, hopsMax: number): void {
   const { trace, info } = syntheticRun({ events: 800, seed });
   const lanes = info.lanes.filter(({ kind }) => kind === 'member').map(({ id }) => id);

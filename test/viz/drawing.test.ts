@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   clampWindow,
-  durationText,
+  formatShortDuration,
   fitText,
   inkOn,
   LabelSlots,
@@ -15,10 +15,10 @@ import {
   windowNsMin,
   zoomWindow,
 } from './page_model.ts';
-import { threeMembers } from './story.ts';
+import { threeMembers } from './trace_builder.ts';
 
 describe('windows', () => {
-  it('stay inside the run and keep what one zooms at in its place', () => {
+  it('stay inside the run and keep the zoom anchor in place', () => {
     const durationNs = 1_000_000_000;
     const share = fc.double({ min: 0, max: 1, noNaN: true });
     fc.assert(
@@ -42,7 +42,7 @@ describe('windows', () => {
 });
 
 describe('labels', () => {
-  it('never overlap and are cut with an ellipsis', () => {
+  it('never overlap and are truncated with an ellipsis', () => {
     const slots = new LabelSlots();
     expect([slots.take(0, 20), slots.take(15, 20), slots.take(30, 20)]).toEqual([true, false, true]);
     const measure = (text: string): number => text.length * 10;
@@ -55,9 +55,9 @@ describe('labels', () => {
     expect(tickText(2_000_000_000, 1_000_000_000)).toBe('2 s');
     expect(tickText(2_150_000_000, 50_000_000)).toBe('2.15 s');
     expect(tickText(2_150_004_000, 2_000)).toBe('2.150004 s');
-    // The only one of a narrow axis.
+    // An axis with a single tick.
     expect(tickText(16_000_000_000, 0)).toBe('16 s');
-    expect([0, 999, 1500, 1_250_000, 30_000_000_000].map(durationText)).toEqual([
+    expect([0, 999, 1500, 1_250_000, 30_000_000_000].map(formatShortDuration)).toEqual([
       '0 ns',
       '999 ns',
       '1.5 \u00b5s',
@@ -91,7 +91,7 @@ describe('palettes', () => {
       const { background, groups, terms, fault, faultText, ink, muted } = palette;
       for (const text of [ink, muted, faultText])
         expect(contrast(text, background)).toBeGreaterThanOrEqual(4.5);
-      // Heartbeats, the last group, are meant to recede.
+      // Heartbeats, the last group, are deliberately faint.
       for (const mark of [...groups.slice(0, 5), ...terms, fault])
         expect(contrast(mark, background), `${palette.name} ${mark}`).toBeGreaterThanOrEqual(3);
       for (const term of terms)

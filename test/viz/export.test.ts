@@ -7,7 +7,7 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';
-import { headOf, TraceStory } from './story.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
 
 const run = runScenario(requestOf({ scenario: 'majority-crash', seed: '3', options: { durationMs: 3000 } }));
 
@@ -20,15 +20,15 @@ function readBack(text: string): RunFile {
 describe('JSON lines', () => {
   const text = [...jsonLines(run)].join('');
 
-  it('read back are the same run, byte for byte', () => {
+  it('round-trip to the same run, byte for byte', () => {
     expect(Buffer.compare(encodeRunFile(readBack(text)), encodeRunFile(run))).toBe(0);
   });
 
-  it('are the same from the arrays that the page keeps', () => {
+  it("are the same when exported from the viewer's model", () => {
     expect([...jsonLines(modelOf(run))].join('')).toBe(text);
   });
 
-  it('say every event in names', () => {
+  it('use names for lanes, kinds and message types', () => {
     const lines = text.trimEnd().split('\n');
     expect(lines).toHaveLength(run.trace.length + 1);
     const send = run.trace.kinds.indexOf(Kind.send);
@@ -41,12 +41,12 @@ describe('JSON lines', () => {
     });
   });
 
-  it('keep a table of texts that is in another order, or has more', () => {
-    const story = new TraceStory();
-    story.trace.string('never used');
-    story.at(1, 0, 'note', { text: 'one \u2192 "two"' });
-    const file = { info: { ...headOf(), digest: story.trace.digestText }, trace: story.trace };
-    expect(readBack([...jsonLines(file)].join('')).trace.strings).toEqual(story.trace.strings);
+  it("preserve the string table's order and unused entries", () => {
+    const builder = new TraceBuilder();
+    builder.trace.string('never used');
+    builder.at(1, 0, 'note', { text: 'one \u2192 "two"' });
+    const file = { info: { ...headOf(), digest: builder.trace.digestText }, trace: builder.trace };
+    expect(readBack([...jsonLines(file)].join('')).trace.strings).toEqual(builder.trace.strings);
   });
 
   it.each([
@@ -55,12 +55,12 @@ describe('JSON lines', () => {
       (lines: string[]) => lines.with(5, 'what'),
       'line 6: expected a JSON object, found "what"',
     ],
-    ['another format', (lines: string[]) => lines.with(0, '{}'), 'line 1: expected a head with "format"'],
+    ['another format', (lines: string[]) => lines.with(0, '{}'), 'line 1: expected a header with "format"'],
     ['a line too few', (lines: string[]) => lines.toSpliced(7, 1), 'line 8: expected "event": 6, found 7'],
     [
       'an unknown kind',
       (lines: string[]) => lines.with(3, (lines[3] as string).replace(/"kind":"\w+"/, '"kind":"cough"')),
-      'line 4: expected "kind" to be one that this build knows, found "cough"',
+      'line 4: expected "kind" to be a known event kind, found "cough"',
     ],
     [
       'a changed time',
@@ -68,11 +68,11 @@ describe('JSON lines', () => {
         lines.with(lines.length - 1, (lines.at(-1) as string).replace(/"ns":(\d+)/, '"ns":$19')),
       'expected digest',
     ],
-    ['nothing', () => [], 'expected a head in the first line, found an empty file'],
-  ])('refuse %s with a sentence', (_, damage, sentence) => {
+    ['nothing', () => [], 'expected a header in the first line, found an empty file'],
+  ])('reject %s with a precise message', (_, damage, message) => {
     const lines = text.trimEnd().split('\n');
     expect(() => readBack(damage(lines).join('\n'))).toThrow(TraceFormatError);
-    expect(() => readBack(damage(lines).join('\n'))).toThrow(sentence);
+    expect(() => readBack(damage(lines).join('\n'))).toThrow(message);
   });
 });
 

@@ -6,7 +6,7 @@ import { arityOfKind, kindSchemas } from '../../sim/trace/kinds.ts';
 import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { Trace } from '../../sim/trace/trace.ts';
 import { columnsOf, modelOfColumns } from './page_model.ts';
-import { headOf } from './story.ts';
+import { headOf } from './trace_builder.ts';
 
 const numbers = fc.constantFrom(0, 1, 1, 2, 2, 3, 3, 4, 5, -1, 1000, 2 ** 31, 2 ** 50, -(2 ** 50));
 const texts = [
@@ -30,8 +30,8 @@ const rows = fc.array(
   { maxLength: 30 },
 );
 
-describe('a trace of a stranger whose sums are right', () => {
-  it('is drawn, or refused as a trace, and takes no memory for lanes and members that the run has not', () => {
+describe('an untrusted trace with valid checksums', () => {
+  it('is either loaded or rejected with a format error, in bounded CPU time', () => {
     fc.assert(
       fc.property(rows, (list) => {
         const trace = new Trace();
@@ -57,7 +57,7 @@ describe('a trace of a stranger whose sums are right', () => {
     );
   });
 
-  it('is refused if it is on a lane that there is not', () => {
+  it('is rejected if an event is on an unknown lane', () => {
     const trace = new Trace();
     trace.begin(0, 65_535, -1);
     trace.argument(1);

@@ -3,15 +3,15 @@ import { modelOf } from './page_model.ts';
 import { keyTracks } from '../../viz/model/operations.ts';
 import { type WatchFlaw, watchTracks } from '../../viz/model/watches.ts';
 import { runningModel } from './running_model.ts';
-import { headOf, TraceStory } from './story.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
 
 describe('lanes by key', () => {
-  it('have every operation of a key on one track, none over another, as long as there are tracks', () => {
+  it('put each operation on one track of its key, without overlaps until tracks run out', () => {
     const { operations } = runningModel('leader-isolated', 2000);
     const tracks = keyTracks(operations);
     const shown = tracks.flatMap(({ rows }) => [...rows]).sort((a, b) => a - b);
     const all = Array.from({ length: operations.length }, (_, row) => row);
-    // Calls that concern users or leases have no key.
+    // User and lease operations have no key.
     expect(shown).toEqual(all.filter((row) => operations.at(row).key !== ''));
     const { startNs, endNs } = operations.columns;
     for (const { key, place, rows } of tracks) {
@@ -26,28 +26,28 @@ describe('lanes by key', () => {
   });
 });
 
-interface Heard {
+interface WatchResponse {
   readonly watch: number;
   readonly revision: number;
   readonly text: object;
 }
 
-function flawsOf(heard: readonly Heard[]): (readonly WatchFlaw[])[] {
-  const story = new TraceStory();
+function flawsOf(responses: readonly WatchResponse[]): (readonly WatchFlaw[])[] {
+  const builder = new TraceBuilder();
   const opened = new Set<number>();
-  for (const [i, { watch, revision, text }] of heard.entries()) {
+  for (const [i, { watch, revision, text }] of responses.entries()) {
     if (!opened.has(watch)) {
       opened.add(watch);
-      const words = JSON.stringify({ kind: 'opened', key: 'a', rangeEnd: 'c', startRevision: 1 });
-      story.at(i, 4, 'watched', { watch, revision: 1, text: words });
+      const payload = JSON.stringify({ kind: 'opened', key: 'a', rangeEnd: 'c', startRevision: 1 });
+      builder.at(i, 4, 'watched', { watch, revision: 1, text: payload });
     }
-    story.at(i + 1, 4, 'watched', { watch, revision, count: 1, text: JSON.stringify(text) });
+    builder.at(i + 1, 4, 'watched', { watch, revision, count: 1, text: JSON.stringify(text) });
   }
-  const tracks = watchTracks(modelOf({ info: headOf(), trace: story.trace }));
+  const tracks = watchTracks(modelOf({ info: headOf(), trace: builder.trace }));
   return tracks.find(({ watch }) => watch === 2)?.points.map(({ flaws }) => flaws) ?? [];
 }
 
-const events = (watch: number, ...texts: readonly string[]): Heard => ({
+const events = (watch: number, ...texts: readonly string[]): WatchResponse => ({
   watch,
   revision: 9,
   text: { kind: 'events', events: texts },
@@ -58,8 +58,8 @@ const others = [
   events(1, 'delete a @4', 'put z = 1 @5'),
 ];
 
-describe('what watches heard', () => {
-  it('has no flaw in a run without a bug, whatever was slow or lost', () => {
+describe('watch histories', () => {
+  it('have no anomalies in a run without bugs, despite delays and losses', () => {
     for (const scenario of ['slow-readers', 'watch-behind-snapshots']) {
       const tracks = watchTracks(runningModel(scenario, 3000));
       const points = tracks.flatMap((track) => track.points);
@@ -68,16 +68,16 @@ describe('what watches heard', () => {
     }
   });
 
-  it('marks an event of its range that never came, in later events and in a report', () => {
+  it('mark a gap when an event in range is skipped by a later event or a progress notification', () => {
     expect(flawsOf([...others, events(2, 'put a = 1 @2'), events(2, 'delete a @4')])).toEqual([[], ['gap']]);
-    const report: Heard = { watch: 2, revision: 5, text: { kind: 'progress' } };
+    const report: WatchResponse = { watch: 2, revision: 5, text: { kind: 'progress' } };
     expect(flawsOf([...others, events(2, 'put a = 1 @2'), report])).toEqual([[], ['gap']]);
     expect(
       flawsOf([...others, events(2, 'put a = 1 @2', 'put b = 2 @3'), events(2, 'delete a @4'), report]),
     ).toEqual([[], [], []]);
   });
 
-  it('marks what came twice and what came after something later', () => {
+  it('mark duplicate and out-of-order events', () => {
     expect(flawsOf([events(2, 'put a = 1 @2'), events(2, 'put a = 1 @2')])).toEqual([[], ['duplicate']]);
     expect(flawsOf([events(2, 'put b = 2 @3'), events(2, 'put a = 1 @2')])).toEqual([['gap'], ['backward']]);
   });

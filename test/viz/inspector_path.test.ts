@@ -18,9 +18,9 @@ function stepsOf(operation: Operation): Map<string, number[]> {
   return steps;
 }
 
-describe('the way of an operation through the cluster', () => {
-  it('of a write has its entry on a majority’s disks before its answer, and its application', () => {
-    const writes = done.filter(({ words }) => words.startsWith('put '));
+describe("an operation's path through the cluster", () => {
+  it('shows a write durable on a majority and applied before its response', () => {
+    const writes = done.filter(({ label: words }) => words.startsWith('put '));
     expect(writes.length).toBeGreaterThan(20);
     const majority = Math.floor(model.members.length / 2) + 1;
     const lanesOf = (events: readonly number[]): number =>
@@ -28,29 +28,29 @@ describe('the way of an operation through the cluster', () => {
     let whole = 0;
     for (const write of writes) {
       const steps = stepsOf(write);
-      const answer = steps.get('answer')?.at(-1) ?? -1;
-      expect(answer).toBeGreaterThan(write.invokeEvent);
-      // What one step does is written down in no order of its own.
+      const response = steps.get('response')?.at(-1) ?? -1;
+      expect(response).toBeGreaterThan(write.invokeEvent);
+      // Compare times, because the events of one step are recorded in no particular order.
       const until = (step: string): number[] =>
         (steps.get(step) ?? []).filter(
-          (event) => (trace.timesNs[event] as number) <= (trace.timesNs[answer] as number),
+          (event) => (trace.timesNs[event] as number) <= (trace.timesNs[response] as number),
         );
       expect(until('append').length).toBeGreaterThan(0);
-      expect(until('apply').some((event) => trace.lanes[event] === trace.lanes[answer])).toBe(true);
+      expect(until('apply').some((event) => trace.lanes[event] === trace.lanes[response])).toBe(true);
       if (lanesOf(until('append')) >= majority && lanesOf(until('fsync')) >= majority) whole++;
     }
-    // An entry that shares its append with one before has the rest of its way under that one's name.
+    // An entry batched with an earlier one has part of its path attributed to that entry.
     expect(whole).toBeGreaterThan(writes.length * 0.7);
   });
 
-  it('of a linearizable read has a ReadIndex round and nothing appended', () => {
-    const reads = done.filter(({ words }) => words.startsWith('get '));
+  it('shows a ReadIndex round and no append for a linearizable read', () => {
+    const reads = done.filter(({ label: words }) => words.startsWith('get '));
     const passedOn = reads.filter((read) => (stepsOf(read).get('read index') ?? []).length > 0);
     expect(passedOn.length).toBeGreaterThan(0);
     for (const read of passedOn.slice(0, 40)) expect(stepsOf(read).get('append')).toBeUndefined();
   });
 
-  it('holds only messages that were under way after it was called', () => {
+  it('includes only messages that were in flight after the invocation', () => {
     for (const operation of done.slice(0, 60)) {
       const { messages } = operationPath(model, operation);
       expect(messages.length).toBeGreaterThan(1);
@@ -61,7 +61,7 @@ describe('the way of an operation through the cluster', () => {
 });
 
 describe('the network at a moment', () => {
-  it('has in flight what was sent and has not come to an end, event by event', () => {
+  it('lists exactly the messages that were sent and not yet delivered or dropped', () => {
     const open = new Set<number>();
     let seen = 0;
     for (let event = 0; event < Math.min(trace.length, 3000); event++) {

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { fromText, toText } from '../../core/base/bytes.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import { clockAt, isTrue } from '../../viz/model/faults.ts';
+import { clockAt, isAccurate } from '../../viz/model/faults.ts';
 import { prefixSum } from '../../viz/model/trace.ts';
-import type { MemberLook, RunSpec } from '../../viz/model/worker_protocol.ts';
-import { MemberLooks, stateAt } from '../../viz/worker/member_look.ts';
+import type { MemberInspection, RunSpec } from '../../viz/model/worker_protocol.ts';
+import { MemberInspector, stateAt } from '../../viz/worker/inspect_member.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 
@@ -15,8 +15,8 @@ function spec(scenario: string, durationMs: number, seed = '1'): RunSpec {
   return { scenario, seed, options: { durationMs } };
 }
 
-describe('a member’s state, read from a run that is run again', () => {
-  it('is the engine’s, key for key and watcher for watcher', () => {
+describe('a member’s state, read from a replay', () => {
+  it("matches the store's keys and watchers", () => {
     const run = openRun(requestOf(spec('slow-readers', 4000)));
     run.runUntil(3.5 * second);
     for (const process of clusterOf(run).processes) {
@@ -42,13 +42,13 @@ describe('a member’s state, read from a run that is run again', () => {
     }
   });
 
-  it('has what raft knows: the leader’s progress of each member, and one leader for all', () => {
+  it('includes the leader’s replication progress, and all members agree on the leader', () => {
     const run = openRun(requestOf(spec('calm-days', 3000)));
     run.runUntil(3 * second);
     const looks = clusterOf(run).processes.map(({ number }) => stateAt(run, number, 3 * second));
     const leaders = looks.filter(({ raft }) => raft?.role === 'leader');
     expect(leaders).toHaveLength(1);
-    const [leader] = leaders as [MemberLook];
+    const [leader] = leaders as [MemberInspection];
     for (const { raft } of looks) expect(raft?.leader).toBe(leader.member);
     expect(leader.raft?.progress.map(({ member }) => member)).toEqual(looks.map(({ member }) => member));
     for (const { member, match } of leader.raft?.progress ?? []) {
@@ -56,7 +56,7 @@ describe('a member’s state, read from a run that is run again', () => {
     }
   });
 
-  it('has the leases, with the time left where it runs', () => {
+  it('includes the leases, with the remaining TTL only on the primary', () => {
     const run = openRun(requestOf(spec('lease-holders', 5000)));
     run.runUntil(4 * second);
     const looks = clusterOf(run).processes.map(({ number }) => stateAt(run, number, 4 * second));
@@ -70,7 +70,7 @@ describe('a member’s state, read from a run that is run again', () => {
     expect(lease?.leftMs).toBeLessThanOrEqual((lease?.grantedSeconds ?? 0) * 1000 + 2000);
   });
 
-  it('does not disturb the run, and names its events', () => {
+  it('does not disturb the run, and carries the hash of its events', () => {
     const request = requestOf(spec('leader-isolated', 3000, '2'));
     const file = runScenario(request);
     const run = openRun(request);
@@ -82,29 +82,29 @@ describe('a member’s state, read from a run that is run again', () => {
     expect(run.close().info.digest).toBe(file.info.digest);
   });
 
-  it('answers for any time, back and forth, and for a member that is down', () => {
-    const looks = new MemberLooks();
+  it('is available at any time, seeking in both directions, and for a member that is down', () => {
+    const looks = new MemberInspector();
     const { info } = runScenario(requestOf(spec('majority-crash', 6000)));
     const crash = info.faultSchedule.find(({ kind }) => kind === 'crash');
     expect(crash?.kind).toBe('crash');
     if (crash?.kind !== 'crash') return;
     const of = { ...spec('majority-crash', 6000), faultSchedule: info.faultSchedule };
-    const ask = (atNs: number): MemberLook =>
-      looks.look({ type: 'look', spec: of, member: crash.member, atNs });
-    const after = ask(crash.atNs + 1);
+    const inspectAt = (atNs: number): MemberInspection =>
+      looks.inspect({ type: 'look', spec: of, member: crash.member, atNs });
+    const after = inspectAt(crash.atNs + 1);
     expect([after.process, after.raft, after.store]).toEqual(['down', null, null]);
-    const before = ask(crash.atNs - 1);
+    const before = inspectAt(crash.atNs - 1);
     expect(before.process).toBe('up');
     expect(looks.prepare()).toBe(true);
-    expect(ask(crash.atNs + 1)).toEqual(after);
-    expect(() => looks.look({ type: 'look', spec: spec('no-such', 1000), member: 1, atNs: 0 })).toThrow(
+    expect(inspectAt(crash.atNs + 1)).toEqual(after);
+    expect(() => looks.inspect({ type: 'look', spec: spec('no-such', 1000), member: 1, atNs: 0 })).toThrow(
       'there is no scenario "no-such"',
     );
   });
 });
 
-describe('a member’s clock, from the faults of the run', () => {
-  it.each(['clock-drift', 'clock-steps'])('is the machine’s own: %s', (scenario) => {
+describe('a member’s clock, derived from the fault schedule', () => {
+  it.each(['clock-drift', 'clock-steps'])('matches the simulated clock: %s', (scenario) => {
     const request = requestOf(spec(scenario, 6000));
     const { faultSchedule } = runScenario(request).info;
     const run = openRun(request);
@@ -114,7 +114,7 @@ describe('a member’s clock, from the faults of the run', () => {
       for (const { number } of clusterOf(run).processes) {
         const clock = clockAt(faultSchedule, number, atNs);
         expect(clock).toEqual(stateAt(run, number, atNs).clock);
-        if (!isTrue(clock)) touched++;
+        if (!isAccurate(clock)) touched++;
       }
     }
     expect(touched).toBeGreaterThan(0);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { decodeColumns } from '../../sim/trace/codec.ts';
 import { reasonOf, t, translated, translatedMessage } from '../../viz/model/text.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
-import { parsedResults } from '../../sim/search/swarm_results.ts';
+import { parseResults } from '../../sim/search/swarm_results.ts';
 import { inChinese, sectionsOf } from './languages.ts';
 import { msg } from '../../sim/base/message.ts';
 
@@ -11,7 +11,7 @@ const valuesIn = (text: string): string[] =>
   [...new Set(text.match(/\{(?:\d+|it)\b/g))].toSorted((a, b) => (a < b ? -1 : 1));
 
 describe('a catalogue', () => {
-  it('has in each text the values of its English', () => {
+  it('keeps the English placeholders in every translation', () => {
     const all = [chinese, sectionsOf('en')]
       .flatMap((sections) => Object.values(sections))
       .flatMap((texts) => Object.entries(texts));
@@ -20,14 +20,14 @@ describe('a catalogue', () => {
     ).toEqual([]);
   });
 
-  it('translates a text the same way in all sections', () => {
+  it('translates a string the same way in all sections', () => {
     const entries = Object.values(chinese).flatMap((texts) => Object.entries(texts));
     const merged = new Map(entries);
     expect(entries.filter(([english, text]) => merged.get(english) !== text)).toEqual([]);
   });
 });
 
-describe('a text', () => {
+describe('a UI string', () => {
   const counts = (): string[] => [1, 1234].map((count) => t`${count} events`);
 
   it('has the plurals and numbers of its language', () => {
@@ -68,22 +68,22 @@ describe('a text', () => {
     expect(inChinese(() => translatedMessage(message))).toBe('began at 16.804524 s, 9000 ms late');
   });
 
-  it('that a worker throws at a link or a file is told in Chinese', () => {
+  it("is translated when it is a worker's error about a link or a file", () => {
     const spec = { scenario: 'calm-days', seed: '1', options: {} };
-    const mistakes = [
+    const failingCalls = [
       () => requestOf({ ...spec, scenario: 'no such thing' }),
       () => requestOf({ ...spec, options: { members: 0 } }),
-      () => parsedResults('my own results', '[]\n'),
+      () => parseResults('my own results', '[]\n'),
       () => decodeColumns(new TextEncoder().encode('a letter to a friend'), true),
     ];
-    const told = (mistake: () => unknown): string => {
+    const errorOf = (call: () => unknown): string => {
       try {
-        return `no error: ${typeof mistake()}`;
+        return `no error: ${typeof call()}`;
       } catch (error) {
         return reasonOf(error);
       }
     };
-    expect(inChinese(() => mistakes.map(told))).toEqual([
+    expect(inChinese(() => failingCalls.map(errorOf))).toEqual([
       expect.stringMatching(/^没有场景 "no such thing"；可用的有：\n.*calm-days/),
       expect.stringMatching(/^“members”：应为 1 到 \d+ 之间的整数，实际为“0”$/),
       'my own results：第 1 行：JSON 应为“an object”，实际为“an array of length 0”',
@@ -91,14 +91,14 @@ describe('a text', () => {
     ]);
   });
 
-  it('that is not understood stays English as a whole, whatever it is', () => {
-    const said = [
+  it('stays in English if the catalogue has no entry for it', () => {
+    const strings = [
       'the cat and the leader sat on a mat',
       'constructor',
       '',
       'a, '.repeat(200),
       `${'n1: '.repeat(150)}"`,
     ];
-    expect(inChinese(() => said.map(translated))).toEqual(said);
+    expect(inChinese(() => strings.map(translated))).toEqual(strings);
   });
 });

@@ -1,11 +1,14 @@
-/** The catalogues as the build makes them, for tests without a build. Who imports this hears English, with its plurals. */
+/**
+ * Compiles the catalogues as the build does. Importing this module sets the language to English, with
+ * plurals.
+ */
 import { readFileSync } from 'node:fs';
 import MessageFormat from '@messageformat/core';
-import { type Language, type Message, speak } from '../../viz/model/text.ts';
+import { type Language, type Message, setLanguage } from '../../viz/model/text.ts';
 import { chineseById } from './translated.ts';
 
 type Texts = Readonly<Record<string, string>>;
-export type Sections = Partial<Record<'page' | 'lessons' | 'stories' | 'pieces', Texts>>;
+export type Sections = Partial<Record<'page' | 'lessons' | 'scenarios' | 'pieces', Texts>>;
 
 export function sectionsOf(language: string): Sections {
   return JSON.parse(
@@ -15,7 +18,7 @@ export function sectionsOf(language: string): Sections {
 
 function compiled(language: string, texts: Texts): Record<string, Message> {
   const format = new MessageFormat(language);
-  // When it is first used: most never are.
+  // Compile lazily, because most messages are never used.
   const message = (text: string): Message => {
     let made: ((values: never) => string) | undefined;
     return text.includes('{') ? (values) => (made ??= format.compile(text))(values as never) : text;
@@ -28,9 +31,9 @@ function compiled(language: string, texts: Texts): Record<string, Message> {
 }
 
 const english: Language = { messages: compiled('en', sectionsOf('en').page ?? {}) };
-speak(english);
+setLanguage(english);
 
-/** Whether a text has three English words in a row, outside of calls and quotes. */
+/** Whether a string has three English words in a row, outside of calls and quotes. */
 export function hasEnglish(text: string): boolean {
   return /\b[a-z]{2,} [a-z]{2,} [a-z]{2,}\b/i.test(text.replaceAll(/"[^"]*"|“[^”]*”|\w+\([^)]*\)/g, ''));
 }
@@ -39,16 +42,16 @@ let chinese: Language | undefined;
 
 export function inChinese<Result>(work: () => Result): Result {
   if (chinese === undefined) {
-    const { page, lessons, stories, pieces } = sectionsOf('zh');
+    const { page, lessons, scenarios, pieces } = sectionsOf('zh');
     chinese = {
-      messages: compiled('zh', { ...page, ...lessons, ...stories, ...pieces }),
+      messages: compiled('zh', { ...page, ...lessons, ...scenarios, ...pieces }),
       byId: compiled('zh', chineseById()),
     };
   }
-  speak(chinese);
+  setLanguage(chinese);
   try {
     return work();
   } finally {
-    speak(english);
+    setLanguage(english);
   }
 }

@@ -10,7 +10,7 @@ import { verbatim } from '../../sim/base/message.ts';
 
 const ms = 1_000_000;
 
-describe('a live run that goes on', () => {
+describe('an advancing live run', () => {
   const trace = new GrowingTrace();
   const model = ({ slice, info }: LiveState): RunModel => {
     trace.append(slice);
@@ -22,16 +22,16 @@ describe('a live run that goes on', () => {
   const elected = model(live.advance(1500 * ms));
   const crashed = model(live.act([1, 2, 3].map((member) => ({ kind: 'crash', member, mode: 'keep' }))));
 
-  it('says who leads, and that nobody does', () => {
+  it('announces a new leader, the lack of one, and a violation', () => {
     expect(liveNews(start, elected)).toMatch(/^n\d leads in term 2$/);
     expect(liveNews(elected, elected)).toBe('');
-    expect(liveNews(elected, crashed)).toBe('Nobody leads');
+    expect(liveNews(elected, crashed)).toBe('There is no leader');
     const broken = { ...crashed.info.verdict, violations: [violation] };
     const after = { ...crashed, info: { ...crashed.info, verdict: broken } };
-    expect(liveNews(elected, after)).toBe('raft/election-safety broke: two led');
+    expect(liveNews(elected, after)).toBe('raft/election-safety violated: two led');
   });
 
-  it('moves the window with its end, and leaves it alone where one looks at the past', () => {
+  it('scrolls the window with its end, unless the user is viewing the past', () => {
     const session = new Session(start);
     session.grow(elected);
     expect(session.window).toEqual({ startNs: 0, endNs: 1500 * ms });
@@ -46,13 +46,13 @@ describe('a live run that goes on', () => {
 });
 
 describe('the pace', () => {
-  it('is virtual time by the time that passed, but a long sleep is not made up for', () => {
+  it('is proportional to wall time, but does not catch up after a long sleep', () => {
     expect(nextNs(5, 16, 0.5)).toBe(5 + 8 * ms);
     expect(nextNs(5, 3_600_000, 1)).toBe(5 + 200 * ms);
     expect(nextNs(5, 0, 0.01)).toBe(6);
   });
 
-  it('leaves most of the time to the person when drawing is slow', () => {
+  it('redraws less often when redrawing is slow', () => {
     expect(pauseAfter(2)).toBe(40);
     expect(pauseAfter(90)).toBeCloseTo(210);
   });

@@ -24,7 +24,7 @@ function scenarioNamed(name: string): NonNullable<ReturnType<typeof findScenario
 }
 
 describe('a live run', () => {
-  it('is, slice by slice and with what was done by hand, the run of its list', () => {
+  it('with manual faults produces the same events as a replay of its fault schedule', () => {
     const session = new LiveSession(empty, null);
     const trace = new GrowingTrace();
     const take = (state: LiveState): LiveState => {
@@ -50,7 +50,7 @@ describe('a live run', () => {
     expect(live.argumentsFlat).toEqual(whole.argumentsFlat.subarray(0, live.argumentsFlat.length));
     expect(live.textBytes).toEqual(whole.textBytes.subarray(0, live.textBytes.length));
     expect(live.kinds.length).toBe(last.info.summary.traceEvents);
-    // What the command line does with the file that is saved of it.
+    // Replay the saved file as the CLI does.
     const again = runScenario({
       scenario: scenarioNamed('calm-days'),
       seed: '3',
@@ -62,7 +62,7 @@ describe('a live run', () => {
     expect(again.info.digest).toBe(file.info.digest);
   });
 
-  it('of a scenario goes on with the script of it, beside what is done by hand', () => {
+  it('of a scenario runs its nemesis alongside manual faults', () => {
     const spec = { scenario: 'lossy-network', seed: '5', options: { durationMs: 600_000 } };
     const session = new LiveSession(spec, null);
     session.advance(900 * ms);
@@ -76,7 +76,7 @@ describe('a live run', () => {
     expect(runScenario({ scenario, seed, durationMs: 1200, faultSchedule }).info.digest).toBe(info.digest);
   });
 
-  it('does not do what makes no sense, and says what it can not do at all', () => {
+  it('skips inapplicable faults and rejects invalid ones', () => {
     const session = new LiveSession(empty, null);
     session.advance(500 * ms);
     expect(session.act([{ kind: 'diskRelease', member: 1 }]).done).toBe(0);
@@ -94,7 +94,7 @@ describe('a fork', () => {
   const added: ScheduledFault = { atNs: 1_300_000_000, kind: 'pause', member: 1 };
 
   it.each(['recorded', 'nothing', 'nemesis'] as const)(
-    'with %s after it has the digest of the command line\u2019s, and the same past',
+    'continued with %s has the same digest as the CLI\u2019s fork, and its parent\u2019s past',
     (rest) => {
       const live = new LiveSession(spec, { atNs: added.atNs, rest, recorded });
       const { atNs, ...action } = added;
@@ -110,9 +110,9 @@ describe('a fork', () => {
     },
   );
 
-  it('is refused where the load has ended', () => {
+  it('is rejected once the workload has ended', () => {
     expect(() => new LiveSession(spec, { atNs: 1.8e9, rest: 'recorded', recorded })).toThrow(
-      /expected a time until the load ends at 1\.8 s/,
+      /expected a time before the workload ends at 1\.8 s/,
     );
   });
 });
@@ -120,17 +120,17 @@ describe('a fork', () => {
 describe('the nearest passing run', () => {
   const partition = [
     { atNs: 2_638_000_000, kind: 'note', text: 'splitting off n1 and n2' },
-    { atNs: 2_638_000_000, kind: 'cut', from: [1, 2], to: [3, 4, 5] },
-    { atNs: 2_638_000_000, kind: 'cut', from: [3, 4, 5], to: [1, 2] },
+    { atNs: 2_638_000_000, kind: 'partition', from: [1, 2], to: [3, 4, 5] },
+    { atNs: 2_638_000_000, kind: 'partition', from: [3, 4, 5], to: [1, 2] },
   ] as const;
 
-  it('does without one intervention, the last that matters', () => {
+  it('removes the latest fault that is needed for the violation', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
-    const broken = runScenario(requestOf(asked));
+    const requested = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
+    const broken = runScenario(requestOf(requested));
     const { faultSchedule } = broken.info;
-    const spec = { ...asked, faultSchedule };
-    expect(faultSchedule.map(({ kind }) => kind)).toEqual(['note', 'cut', 'cut']);
+    const spec = { ...requested, faultSchedule };
+    expect(faultSchedule.map(({ kind }) => kind)).toEqual(['note', 'partition', 'partition']);
     expect(broken.info.verdict.passed).toBe(false);
     const brokenNs = Math.min(...broken.info.verdict.violations.map(({ atNs }) => atNs));
     const found = nearestPassing(
@@ -146,13 +146,13 @@ describe('the nearest passing run', () => {
     );
   });
 
-  it('is the one without the planted bug when leaving out one thing does not help, or takes too long', () => {
+  it('removes the injected bug if removing one fault does not help or takes too long', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
-    const spec = { ...asked, faultSchedule: runScenario(requestOf(asked)).info.faultSchedule };
+    const requested = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
+    const spec = { ...requested, faultSchedule: runScenario(requestOf(requested)).info.faultSchedule };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);
-    // Nothing had been done when it broke.
+    // The violation precedes every fault.
     expect(nearestPassing({ spec, brokenNs: 1 }, note, () => false)?.without).toBe(-1);
     const found = nearestPassing({ spec, brokenNs: Infinity }, note, () => true);
     expect(found?.without).toBe(-1);

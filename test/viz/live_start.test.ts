@@ -6,8 +6,8 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 
 const at = (words: string) => liveStart(new URL(`http://page/${words}`));
 
-describe('the address of a live run', () => {
-  it('is of an empty cluster, of one with traffic, or of a scenario', () => {
+describe('the URL of a live run', () => {
+  it('selects an empty cluster, one with traffic, or a scenario', () => {
     expect(at('#scenario=leader-isolated')).toBe(null);
     expect(at('#live=on&members=5')).toMatchObject({
       spec: { scenario: 'empty-cluster', seed: '1', options: { members: 5 }, faultSchedule: [] },
@@ -24,7 +24,7 @@ describe('the address of a live run', () => {
     expect(named?.spec.faultSchedule).toBe(undefined);
   });
 
-  it('may say how far the run has come; what makes no sense is the usual head start', () => {
+  it('may set the start time, and an invalid one falls back to the default', () => {
     expect(at('#live=on&at=4811574096')).toMatchObject({ toNs: 4_811_574_096, toLeader: false });
     for (const odd of ['-1', '0', 'soon', '1e30'])
       expect(at(`#live=on&at=${odd}`)).toMatchObject({ toNs: 1_500_000_000, toLeader: true });
@@ -32,7 +32,7 @@ describe('the address of a live run', () => {
 });
 
 describe('a live run', () => {
-  it('of the empty cluster asks for nothing by itself', () => {
+  it('of the empty cluster sends only manual requests', () => {
     expect(findScenario('empty-cluster')?.clients).toBe(2);
     const start = at('#live=on');
     if (start === null) throw new Error('no live run');
@@ -47,7 +47,7 @@ describe('a live run', () => {
     expect(info.faultSchedule).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);
   });
 
-  it('names what broke as the verdict does', () => {
+  it('reports a violation by its property id', () => {
     const start = at(
       '#live=on&scenario=bug-respond-before-fsync&seed=1&bugs=respond-before-fsync&at=1300000000',
     );

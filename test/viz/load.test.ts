@@ -2,13 +2,13 @@ import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeColumns, decodeRunFile, encodeRunFile, type TraceColumns } from '../../sim/trace/codec.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
-import { unpackedBytesMax } from '../../sim/trace/outside.ts';
+import { decompressedBytesMax } from '../../sim/trace/untrusted_input.ts';
 import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { buffersOf, columnsOf, columnsOfTrace, inflated, modelOf, modelOfColumns } from './page_model.ts';
-import { headOf, TraceStory } from './story.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
-/** With the arguments in the order of the events: where they lie is the reader's choice. */
+/** Normalizes the columns for comparison, because each reader may lay out the arguments differently. */
 function inOrder(columns: TraceColumns): unknown {
   const { kinds, argumentStarts, argumentsFlat, ...others } = columns;
   const argumentsOfEvents = Array.from(kinds, (kind, event) => {
@@ -23,7 +23,7 @@ function read(bytes: Uint8Array, verify = true): unknown {
 }
 
 describe('reading a trace by columns', () => {
-  it('finds what a trace is made of', () => {
+  it('matches the row-wise decoder', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1e6 }), fc.integer({ min: 1, max: 3000 }), (seed, events) => {
         const bytes = encodeRunFile(syntheticRun({ seed, events }));
@@ -35,13 +35,13 @@ describe('reading a trace by columns', () => {
     );
   });
 
-  it('keeps texts beyond ASCII and arguments beyond 32 bits', () => {
-    const story = new TraceStory();
-    story.at(1, 0, 'note', { text: 'Zo\u00eb \u2192 \ud83d\ude80' });
-    story.at(2, 1, 'write', { file: 'wal', offset: 2 ** 45, bytes: -3 });
-    const info = { ...headOf(), digest: story.trace.digestText };
-    expect(read(encodeRunFile({ info, trace: story.trace }))).toEqual(inOrder(columnsOfTrace(story.trace)));
-    const { trace } = modelOf({ info, trace: story.trace });
+  it('preserves non-ASCII strings and arguments beyond 32 bits', () => {
+    const builder = new TraceBuilder();
+    builder.at(1, 0, 'note', { text: 'Zo\u00eb \u2192 \ud83d\ude80' });
+    builder.at(2, 1, 'write', { file: 'wal', offset: 2 ** 45, bytes: -3 });
+    const info = { ...headOf(), digest: builder.trace.digestText };
+    expect(read(encodeRunFile({ info, trace: builder.trace }))).toEqual(inOrder(columnsOfTrace(builder.trace)));
+    const { trace } = modelOf({ info, trace: builder.trace });
     expect([trace.text(0, 0), trace.arg(1, 1), trace.arg(1, 2), trace.textOf(99)]).toEqual([
       'Zo\u00eb \u2192 \ud83d\ude80',
       2 ** 45,
@@ -51,22 +51,22 @@ describe('reading a trace by columns', () => {
   });
 
   it('reads lanes whose numbers take two bytes', () => {
-    const story = new TraceStory();
-    story.at(1, 3, 'crash');
-    story.at(2, 300, 'crash');
-    const info = { ...headOf(), digest: story.trace.digestText };
-    const decoded = decodeColumns(encodeRunFile({ info, trace: story.trace }));
+    const builder = new TraceBuilder();
+    builder.at(1, 3, 'crash');
+    builder.at(2, 300, 'crash');
+    const info = { ...headOf(), digest: builder.trace.digestText };
+    const decoded = decodeColumns(encodeRunFile({ info, trace: builder.trace }));
     expect(decoded.columns.lanes).toEqual(Uint16Array.of(3, 300));
   });
 
-  it('holds the events against the digest unless another one does', () => {
+  it('verifies the digest unless verification is turned off', () => {
     const { info, trace } = syntheticRun({ events: 300 });
     const bytes = encodeRunFile({ info: { ...info, digest: '0123456789abcdef' }, trace });
     expect(() => decodeColumns(bytes)).toThrow('expected digest 0123456789abcdef');
     expect(read(bytes, false)).toEqual(inOrder(columnsOfTrace(trace)));
   });
 
-  it('finds every damage, and says so', () => {
+  it('detects any corrupted byte or truncation', () => {
     const bytes = encodeRunFile(syntheticRun({ events: 300 }));
     fc.assert(
       fc.property(
@@ -85,7 +85,7 @@ describe('reading a trace by columns', () => {
 });
 
 describe('the columns of a run', () => {
-  it('come through a message as they were, every buffer handed over', () => {
+  it('survive postMessage, with every buffer transferred', () => {
     const { info, trace } = syntheticRun({ events: 5000 });
     const columns = columnsOf(info, columnsOfTrace(trace));
     const transfer = buffersOf(columns);
@@ -97,7 +97,7 @@ describe('the columns of a run', () => {
   });
 });
 
-it('stops unpacking soon after the bound, though a browser unpacks all that it is handed at once', async () => {
+it('stops decompressing soon after the size limit, although browsers decompress each input chunk at once', async () => {
   const piece = new Uint8Array(1 << 20);
   let unpackedBytes = 0;
   class Bomb extends TransformStream<Uint8Array, Uint8Array> {
@@ -112,6 +112,6 @@ it('stops unpacking soon after the bound, though a browser unpacks all that it i
   vi.stubGlobal('DecompressionStream', Bomb);
   onTestFinished(() => void vi.unstubAllGlobals());
   const packed = new Uint8Array(1 << 23);
-  await expect(inflated(packed, 'gzip')).rejects.toThrow('bytes behind the packing, found more');
-  expect(unpackedBytes).toBeLessThan(2 * unpackedBytesMax(packed.length));
+  await expect(inflated(packed, 'gzip')).rejects.toThrow('bytes after decompression, found more');
+  expect(unpackedBytes).toBeLessThan(2 * decompressedBytesMax(packed.length));
 });

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { eventSentence, modelOf, otherEnd } from './page_model.ts';
+import { describeTraceEvent, modelOf, otherEnd } from './page_model.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
 const file = syntheticRun({ events: 20_000, seed: 3 });
 const model = modelOf(file);
 
 describe('the model of a run', () => {
-  it('is of a trace that the format can carry', () => {
+  it('has a trace that survives encoding and decoding', () => {
     const back = decodeRunFile(encodeRunFile(file));
     expect(back.trace.digestText).toBe(file.trace.digestText);
   });
 
-  it('agrees with the counts in the head', () => {
+  it("agrees with the counts in the run's summary", () => {
     const { summary } = file.info;
     const crashes = [...model.lives.values()].flatMap(({ gaps }) =>
       gaps.filter(({ kind }) => kind === 'down'),
@@ -39,13 +39,13 @@ describe('the model of a run', () => {
     }
   });
 
-  it('has a sentence for every event', () => {
+  it('has a description for every event', () => {
     const { trace } = model;
     const kinds = new Set<number>();
     const senseless: string[] = [];
     for (let event = 0; event < trace.length; event++) {
-      const sentence = eventSentence(model, event);
-      if (sentence.length <= 8 || /undefined|NaN|\[object/.test(sentence)) senseless.push(sentence);
+      const description = describeTraceEvent(model, event);
+      if (description.length <= 8 || /undefined|NaN|\[object/.test(description)) senseless.push(description);
       kinds.add(trace.kinds[event] ?? -1);
     }
     expect(senseless).toEqual([]);

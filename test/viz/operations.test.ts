@@ -2,20 +2,20 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { linearizationPlaces, modelOf, type Operation, Status } from './page_model.ts';
-import { headOf, TraceStory } from './story.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
 import { verbatim } from '../../sim/base/message.ts';
 
 const ms = 1_000_000;
 const endNs = 1000 * ms;
 
-function operationsOf(trace: TraceStory['trace'], info: RunInfo): Operation[] {
+function operationsOf(trace: TraceBuilder['trace'], info: RunInfo): Operation[] {
   const { operations } = modelOf({ info, trace });
   return Array.from({ length: operations.length }, (_, row) => operations.at(row));
 }
 
 describe('operations', () => {
-  it('say in words what was asked and what came back', () => {
-    const story = new TraceStory();
+  it('describe their request and result', () => {
+    const builder = new TraceBuilder();
     const call = (
       at: number,
       operation: number,
@@ -24,15 +24,15 @@ describe('operations', () => {
       status: number,
       back: string,
     ): void => {
-      const invoke = story.at(at, 4, 'invoke', { operation, process: 1, operationKind: kind, text });
-      story.at(at + 1, 4, 'return', { operation, status, revision: 2, text: back }, invoke);
+      const invoke = builder.at(at, 4, 'invoke', { operation, process: 1, operationKind: kind, text });
+      builder.at(at + 1, 4, 'return', { operation, status, revision: 2, text: back }, invoke);
     };
     call(1, 1, 0, '{"kind":"put","key":"a","value":"3"}', 0, 'null');
     call(3, 2, 1, '{"kind":"get","key":"a"}', 0, '"3"');
     call(5, 3, 1, '{"kind":"get","key":"b"}', 0, 'null');
     call(7, 4, 3, '{"kind":"compareAndSwap","key":"a","expected":null,"value":"4"}', 0, 'false');
     call(9, 5, 2, '{"kind":"delete","key":"a"}', 1, 'connection refused');
-    const words = operationsOf(story.trace, headOf()).map(({ words: said, result }) => `${said}: ${result}`);
+    const words = operationsOf(builder.trace, headOf()).map(({ label, result }) => `${label}: ${result}`);
     expect(words).toEqual([
       'put a = 3: done',
       'get a: = 3',
@@ -43,9 +43,9 @@ describe('operations', () => {
   });
 
   it('stay open to the end when they never return, and are unknown', () => {
-    const story = new TraceStory();
-    story.at(1, 4, 'invoke', { operation: 9, text: 'not json' });
-    const [operation] = operationsOf(story.trace, headOf());
+    const builder = new TraceBuilder();
+    builder.at(1, 4, 'invoke', { operation: 9, text: 'not json' });
+    const [operation] = operationsOf(builder.trace, headOf());
     expect([operation?.status, operation?.endNs, operation?.returnEvent]).toEqual([
       Status.unknown,
       endNs,
@@ -53,27 +53,27 @@ describe('operations', () => {
     ]);
   });
 
-  it('carry the violation that can not place them', () => {
-    const story = new TraceStory();
-    const invoke = story.at(1, 4, 'invoke', { operation: 9, operationKind: 1, text: '{"key":"a"}' });
-    story.at(2, 4, 'return', { operation: 9, text: '"1"' }, invoke);
-    const other = story.at(3, 4, 'invoke', { operation: 10, operationKind: 1, text: '{"key":"a"}' });
-    story.at(4, 4, 'return', { operation: 10, text: '"1"' }, other);
-    const sentence = 'get(a) = 1 is too old';
+  it('carry the violation that blames them', () => {
+    const builder = new TraceBuilder();
+    const invoke = builder.at(1, 4, 'invoke', { operation: 9, operationKind: 1, text: '{"key":"a"}' });
+    builder.at(2, 4, 'return', { operation: 9, text: '"1"' }, invoke);
+    const other = builder.at(3, 4, 'invoke', { operation: 10, operationKind: 1, text: '{"key":"a"}' });
+    builder.at(4, 4, 'return', { operation: 10, text: '"1"' }, other);
+    const message = 'get(a) = 1 is too old';
     const violation = {
       id: 'history/linearizability',
       atNs: 2 * ms,
-      ...verbatim(sentence),
+      ...verbatim(message),
       details: [],
       operations: [9, 10],
       evidence: [],
     };
-    const [illegal, fine] = operationsOf(story.trace, headOf({ violations: [violation] }));
+    const [illegal, fine] = operationsOf(builder.trace, headOf({ violations: [violation] }));
     expect([illegal?.illegal, fine?.illegal]).toEqual([violation, null]);
   });
 });
 
-describe('places in a linearization', () => {
+describe('linearization points', () => {
   it('lie within the operation and never before the predecessor', () => {
     const points = fc.array(fc.tuple(fc.nat(1000), fc.nat(300), fc.nat(300), fc.nat(4)), { maxLength: 30 });
     fc.assert(

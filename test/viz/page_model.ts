@@ -1,4 +1,4 @@
-// The page's model for its unit tests, in one import.
+// Re-exports the viewer's model for unit tests.
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { columnsOf } from '../../viz/model/build_columns.ts';
 import { modelOfColumns, type RunModel } from '../../viz/model/run_model.ts';
@@ -20,17 +20,17 @@ export * from '../../viz/drawing/rows.ts';
 export * from '../../viz/drawing/messages.ts';
 export * from '../../viz/model/text.ts';
 export * from '../../viz/drawing/theme.ts';
-export * from '../../viz/model/event_words.ts';
-export { durationText } from '../../sim/faults/fault.ts';
+export * from '../../viz/model/describe_event.ts';
+export { formatShortDuration } from '../../sim/faults/fault.ts';
 export * from '../../viz/model/run_source.ts';
-export { runWords, specOf } from '../../viz/live/run_link.ts';
+export { runParams, specOf } from '../../viz/live/run_link.ts';
 export * from '../../viz/model/load_protocol.ts';
 export * from '../../viz/panels/search.ts';
 export * from '../../viz/panels/event_table.ts';
 export * from '../../viz/panels/compare.ts';
 export * from '../../viz/model/flags.ts';
 
-/** The model of a run that was not read from a file. */
+/** Builds the model of an in-memory run. */
 export function modelOf({ info, trace }: RunFile): RunModel {
   return modelOfColumns(columnsOf(info, columnsOfTrace(trace)));
 }

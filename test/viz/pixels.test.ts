@@ -12,14 +12,14 @@ function pixelsOf(lines: readonly Line[], into = new Uint32Array(width * height)
   return into;
 }
 
-/** `#`: one line, `@`: more. */
+/** Renders lines as ASCII art: `#` where one line passes, and `@` where several do. */
 function picture(...lines: Line[]): string[] {
   const marks = Array.from(pixelsOf(lines), (pixel) => (pixel === 0 ? '.' : pixel >>> 24 > 128 ? '@' : '#'));
   return marks.join('').match(/.{8}/g) ?? [];
 }
 
 describe('the pixel layer', () => {
-  it('draws steep, upright and flat lines, brighter where they meet, and what is inside of those that leave it', () => {
+  it('draws and clips steep, vertical and flat lines, stronger where they cross', () => {
     expect(picture([0, 0, 2, 6, 0], [4.5, 9, 4.5, -9, 0], [-20, 2.5, 20, 2.5, 0], [6, -9, 7, -1, 0])).toEqual(
       ['#...#...', '#...#...', '@###@###', '.#..#...', '.#..#...', '.#..#...'],
     );
@@ -36,7 +36,7 @@ describe('the pixel layer', () => {
     expect(corner(Group.append, Group.vote)[0]).toBe((0x40 + red) >> 1);
   });
 
-  it('draws the same in any order, whatever was there before', () => {
+  it("is independent of line order and of the buffer's previous contents", () => {
     const at = fc.integer({ min: -40, max: 120 }).map((eighths) => eighths / 8);
     const line = fc
       .tuple(at, at, at, at, fc.nat(5))

@@ -19,7 +19,7 @@ function begun(window = { startNs: 0, endNs: durationNs }, selected = -1): [Sess
 }
 
 describe('playing a run', () => {
-  it('shows what is in view in ten seconds, however near one looks', () => {
+  it('plays the visible window in ten seconds at any zoom', () => {
     for (const endNs of [durationNs / 100, durationNs / 1000]) {
       const [session, playhead] = begun({ startNs: 0, endNs });
       for (let i = 0; i < 25; i++) playhead.advance(200, true);
@@ -27,21 +27,21 @@ describe('playing a run', () => {
     }
   });
 
-  it('goes as fast as the run did if that is asked for', () => {
+  it('can play in real time', () => {
     const [session, playhead] = begun({ startNs: 0, endNs: 1e9 });
     playhead.speed = speeds.find(({ name }) => name === 'real') ?? playhead.speed;
     playhead.advance(250, true);
     expect(session.playheadNs).toBe(250_000_000);
   });
 
-  it('begins at the selected event, or where the view begins if that is out of sight', () => {
+  it("starts at the selected event, or at the window's start if that event is out of view", () => {
     const window = { startNs: durationNs / 4, endNs: durationNs / 2 };
     const inside = Math.floor(trace.length / 3);
     expect(begun(window, inside)[0].playheadNs).toBe(timeOf(inside));
     expect(begun(window, 5)[0].playheadNs).toBe(window.startNs);
   });
 
-  it('stops at what broke next, on the operation that shows it, and then goes on', () => {
+  it('stops at each violation, selects its operation, and then continues', () => {
     expect(stops.length).toBeGreaterThan(0);
     const [session, playhead] = begun();
     const met: number[] = [];
@@ -55,13 +55,13 @@ describe('playing a run', () => {
     }
     expect(met).toEqual([...new Set(stops.map(({ atNs }) => atNs))]);
     expect(session.playheadNs).toBe(durationNs);
-    // And after the end it begins anew.
+    // After the end, playback restarts from the beginning.
     session.play(-1);
     playhead.begin();
     expect([session.playheadNs, session.window.startNs]).toEqual([0, 0]);
   });
 
-  it('takes the selection along: the last event, but what matters first', () => {
+  it('selects the latest event, preferring important ones', () => {
     const leader = model.rare.get(-1)?.leader.refs[0] ?? -1;
     const [session, playhead] = begun({ startNs: 0, endNs: timeOf(leader) * 2 });
     for (let i = 0; session.playheadNs < timeOf(leader); i++) {
@@ -74,7 +74,7 @@ describe('playing a run', () => {
     expect([session.selected, session.playheadNs]).toEqual([leader, -1]);
   });
 
-  it.each([true, false])('takes the view along (gliding: %s), but not who has looked elsewhere', (glides) => {
+  it.each([true, false])('scrolls the view (gliding: %s), unless the user has moved it away', (glides) => {
     const lengthNs = durationNs / 1000;
     const [session, playhead] = begun({ startNs: 0, endNs: lengthNs });
     const starts = new Set<number>();

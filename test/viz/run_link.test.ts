@@ -4,11 +4,11 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Session } from '../../viz/drawing/session.ts';
-import { type Act, actsOn, shapeOf } from '../../viz/live/acts.ts';
+import { type MenuAction, actsOn, shapeOf } from '../../viz/live/acts.ts';
 import {
   linkMismatch,
   pack,
-  runWords,
+  runParams,
   specOf,
   specOfLink,
   unpack,
@@ -17,7 +17,7 @@ import {
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import { applyLink, linkTo, runOfLink } from '../../viz/page/link.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
-import { linkWords, modelOf } from './page_model.ts';
+import { linkParams, modelOf } from './page_model.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcdLanes } from './lanes.ts';
 
@@ -29,8 +29,8 @@ const lanes = [
 const shape = shapeOf(lanes);
 const number = { from: fc.integer({ min: 1, max: 5 }), to: fc.integer({ min: 6, max: 8 }) };
 
-/** Whatever the menus offer, on anything. */
-const anyAct: fc.Arbitrary<Act> = fc
+/** Any menu action on any target. */
+const anyAct: fc.Arbitrary<MenuAction> = fc
   .oneof(
     fc.constant({ kind: 'cluster' } as const),
     fc.record({
@@ -48,24 +48,24 @@ const anyAct: fc.Arbitrary<Act> = fc
   )
   .chain((target) => fc.constantFrom(...actsOn(target, shape)));
 
-const anyIntervention: fc.Arbitrary<ScheduledFault> = fc
+const anyFault: fc.Arbitrary<ScheduledFault> = fc
   .tuple(anyAct, fc.integer({ min: 1, max: 6e11 }))
   .chain(([{ actions }, atNs]) => fc.constantFrom(...actions).map((action) => ({ atNs, ...action })));
 
 const anyList = fc
-  .array(anyIntervention, { minLength: 50, maxLength: 50 })
+  .array(anyFault, { minLength: 50, maxLength: 50 })
   .map((list) => list.toSorted((a, b) => a.atNs - b.atNs));
 
 const found = { build: '10.20.30', digest: '0123456789abcdef' };
 
-function addressOf(words: URLSearchParams): URL {
+function addressOf(params: URLSearchParams): URL {
   const address = new URL('https://detcd.example.org/page/index.html');
-  address.hash = words.toString();
+  address.hash = params.toString();
   return address;
 }
 
 describe('a link to a run', () => {
-  it('holds 50 interventions of any kind that the menus have in 2,000 characters, and gives them back', async () => {
+  it('round-trips any 50 menu faults in 2,000 characters', async () => {
     await fc.assert(
       fc.asyncProperty(anyList, async (faultSchedule) => {
         const spec: RunSpec = {
@@ -74,9 +74,9 @@ describe('a link to a run', () => {
           options: { members: 5, clients: 8, durationMs: 600_000, bugs: ['respond-before-fsync'] },
           faultSchedule,
         };
-        const words = await runWords(spec, found);
-        for (const name of ['from', 'to', 'sel']) words.set(name, '600000000000');
-        const address = addressOf(words);
+        const params = await runParams(spec, found);
+        for (const name of ['from', 'to', 'sel']) params.set(name, '600000000000');
+        const address = addressOf(params);
         expect(address.href.length).toBeLessThanOrEqual(2000);
         expect(await specOfLink(new URL(address.href))).toEqual(spec);
       }),
@@ -84,7 +84,7 @@ describe('a link to a run', () => {
     );
   });
 
-  it('runs to the digest of the run that it was made of', async () => {
+  it("reproduces the original run's digest", async () => {
     const scenario = catalogue.find(({ name }) => name === 'leader-isolated');
     if (scenario === undefined) throw new Error('no such scenario');
     const file = runScenario({
@@ -93,7 +93,7 @@ describe('a link to a run', () => {
       durationMs: 3000,
       load: [{ client: 2, operations: [] }],
     });
-    const address = addressOf(await runWords(specOf(file.info), file.info));
+    const address = addressOf(await runParams(specOf(file.info), file.info));
     const spec = await specOfLink(address);
     if (spec === null) throw new Error('no run in the link');
     const again = runScenario(requestOf(spec));
@@ -101,15 +101,15 @@ describe('a link to a run', () => {
     expect(linkMismatch(address, again.info)).toBe(null);
   });
 
-  it('is the same run from any view, and the view is applied', async () => {
+  it('identifies the same run from any view, and restores the view', async () => {
     const scenario = catalogue.find(({ name }) => name === 'calm-days');
     if (scenario === undefined) throw new Error('no such scenario');
     const model = modelOf(runScenario({ scenario, seed: '1', durationMs: 1000 }));
-    const address = addressOf(await runWords(specOf(model.info), model.info));
+    const address = addressOf(await runParams(specOf(model.info), model.info));
     const session = new Session(model);
     session.show({ startNs: 100e6, endNs: 300e6 });
     session.select(40);
-    session.found(Int32Array.of(40), 'node:n1');
+    session.setSearchResults(Int32Array.of(40), 'node:n1');
     session.showLanes('keys');
     const link = new URL(linkTo(address, session, 'dark'));
     expect(runOfLink(link)).toBe(runOfLink(address));
@@ -118,24 +118,24 @@ describe('a link to a run', () => {
     expect(other.window).toEqual(session.window);
     expect(other.selected).toBe(40);
     expect(other.lowerLanes).toBe('keys');
-    expect(linkWords(link).get('filter')).toBe('node:n1');
-    expect(linkWords(link).get('theme')).toBe('dark');
+    expect(linkParams(link).get('filter')).toBe('node:n1');
+    expect(linkParams(link).get('theme')).toBe('dark');
   });
 
-  it('of another run is told by its digest', () => {
-    const words = new URLSearchParams({ scenario: 'calm-days', digest: 'feedfeed', build: '0.0.1' });
-    expect(linkMismatch(addressOf(words), found)).toBe(
-      "This is not the run that the link was made from: its digest begins with feedfeed, this one's is 0123456789abcdef. It was made with build 0.0.1; this page is build 10.20.30.",
+  it('warns if the digest differs', () => {
+    const params = new URLSearchParams({ scenario: 'calm-days', digest: 'feedfeed', build: '0.0.1' });
+    expect(linkMismatch(addressOf(params), found)).toBe(
+      "This is not the run that the link was made from: its digest begins with feedfeed, this one's is 0123456789abcdef. It was made with build 0.0.1; this viewer is build 10.20.30.",
     );
-    words.set('digest', '01234567');
-    expect(linkMismatch(addressOf(words), found)).toBe(null);
+    params.set('digest', '01234567');
+    expect(linkMismatch(addressOf(params), found)).toBe(null);
   });
 
-  it('that is damaged is answered in a sentence, and so is a list that can not be applied', async () => {
+  it('reports a corrupt or invalid fault schedule', async () => {
     await expect(unpack('eNoz')).rejects.toThrow(
-      'iv: expected a list of interventions, found text that is cut short',
+      'iv: expected a fault schedule, found truncated',
     );
-    await expect(unpack('%%%')).rejects.toThrow('iv: expected a list of interventions');
+    await expect(unpack('%%%')).rejects.toThrow('iv: expected a fault schedule');
     const packed = await pack({ faultSchedule: [{ atNs: 5, kind: 'pause', member: 9 }] });
     const { faultSchedule } = await unpack(packed);
     expect(() => requestOf({ scenario: 'calm-days', seed: '1', options: {}, faultSchedule })).toThrow(
@@ -143,7 +143,7 @@ describe('a link to a run', () => {
     );
   });
 
-  it('is not made of runs that the page has not', () => {
+  it('is not offered for runs that the viewer cannot replay', () => {
     const { info } = runScenario({
       scenario: catalogue[0] as (typeof catalogue)[0],
       seed: '1',
@@ -158,8 +158,8 @@ describe('a link to a run', () => {
   });
 });
 
-describe('what the menus offer', () => {
-  it('are interventions that a run of these members and clients can take', () => {
+describe('menu actions', () => {
+  it("are valid faults for the run's members and clients", () => {
     fc.assert(
       fc.property(anyAct, ({ actions }) => {
         expect(actions.length).toBeGreaterThan(0);

@@ -2,19 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { inChinese } from './languages.ts';
 import { Finder, modelOf, parseQuery, tableCells, tableColumns, tableEvents } from './page_model.ts';
-import { headOf, TraceStory } from './story.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
-const story = new TraceStory();
-const note = story.at(1, 0, 'note', { text: 'the Zo\u00eb note' });
-const put = story.at(2, 4, 'invoke', { operation: 7, text: '{"key":"/a/b","value":"x"}' });
-const request = story.at(3, 4, 'requestSend', { to: 1, operation: 7 }, put);
-const get = story.at(4, 4, 'invoke', { operation: 8, operationKind: 1, text: '{"key":"/c"}' });
-const append = story.message(5, 6, 1, 2, 3);
-const vote = story.message(7, 8, 2, 3, 5);
-const lost = story.at(9, 3, 'send', { to: 1, type: 3, term: 4 });
-const drop = story.at(10, 1, 'drop', { from: 3, type: 3, reason: 1 }, lost);
-const run = modelOf({ info: headOf(), trace: story.trace });
+const builder = new TraceBuilder();
+const note = builder.at(1, 0, 'note', { text: 'the Zo\u00eb note' });
+const put = builder.at(2, 4, 'invoke', { operation: 7, text: '{"key":"/a/b","value":"x"}' });
+const request = builder.at(3, 4, 'requestSend', { to: 1, operation: 7 }, put);
+const get = builder.at(4, 4, 'invoke', { operation: 8, operationKind: 1, text: '{"key":"/c"}' });
+const append = builder.message(5, 6, 1, 2, 3);
+const vote = builder.message(7, 8, 2, 3, 5);
+const lost = builder.at(9, 3, 'send', { to: 1, type: 3, term: 4 });
+const drop = builder.at(10, 1, 'drop', { from: 3, type: 3, reason: 1 }, lost);
+const run = modelOf({ info: headOf(), trace: builder.trace });
 const finder = new Finder(run);
 const find = (text: string): number[] => [...finder.find(parseQuery(text))];
 
@@ -50,17 +50,17 @@ describe('search', () => {
     expect(inChinese(() => find(text))).toEqual(events);
   });
 
-  it('finds no text that runs from one text into the next', () => {
-    // The table of texts has "...note" directly before the JSON of the call.
+  it('does not match across two adjacent strings', () => {
+    // The string table has "...note" directly before the operation's JSON.
     expect(find('note{')).toEqual([]);
   });
 
-  it('says what is wrong with a time', () => {
-    expect(parseQuery('t:soon').mistake).toContain('"soon"');
-    expect(parseQuery('t:1s..').mistake).toBe('');
+  it('reports an invalid time', () => {
+    expect(parseQuery('t:soon').error).toContain('"soon"');
+    expect(parseQuery('t:1s..').error).toBe('');
   });
 
-  it('agrees with looking at every event of a long run', () => {
+  it('agrees with a linear scan of a long run', () => {
     const model = modelOf(syntheticRun({ events: 8000 }));
     const { trace } = model;
     const expected: number[] = [];
@@ -72,13 +72,13 @@ describe('search', () => {
 });
 
 describe('the table of events', () => {
-  it('is narrowed by lane, kind and what was found', () => {
+  it('is filtered by lane, kind and search hits', () => {
     expect([...tableEvents(run, { lane: 1, kind: -1, among: null })]).toEqual([append, drop]);
     expect([...tableEvents(run, { lane: -1, kind: Kind.invoke, among: null })]).toEqual([put, get]);
     expect([...tableEvents(run, { lane: 1, kind: -1, among: Int32Array.of(note, drop) })]).toEqual([drop]);
   });
 
-  it('has a column for each argument of a kind, and words otherwise', () => {
+  it('has a column per argument for one kind, and a description otherwise', () => {
     expect(tableColumns(Kind.drop)).toEqual(['event', 'time', 'lane', 'from', 'type', 'reason']);
     expect(tableCells(run, drop, Kind.drop)).toEqual([
       String(drop),

@@ -10,12 +10,14 @@ interface Call {
   readonly lane: number;
   readonly invoke: number;
   readonly key: string;
-  readonly words: string;
+  readonly value: string;
   readonly put: boolean;
-  answered: boolean;
+  finished: boolean;
 }
 
-/** Clients that read and write three registers in a loop, and the order in which their operations took effect. */
+/**
+ * Clients that read and write three registers in a loop, and the order in which their operations took effect.
+ */
 export class SyntheticClients {
   private readonly cluster: SyntheticCluster;
   private readonly members: number;
@@ -56,8 +58,8 @@ export class SyntheticClients {
       put ? 0 : 1,
       trace.string(text),
     );
-    const call: Call = { operation, lane, invoke, key, words: value, put, answered: false };
-    queue.after(900 * ms, () => this.answer(call, 2, -1, ''));
+    const call: Call = { operation, lane, invoke, key, value, put, finished: false };
+    queue.after(900 * ms, () => this.finish(call, 2, -1, ''));
     this.request(call);
   }
 
@@ -86,7 +88,7 @@ export class SyntheticClients {
     this.orders.set(call.key, order);
     const before = this.values.get(call.key);
     if (call.put) {
-      this.values.set(call.key, call.words);
+      this.values.set(call.key, call.value);
       this.writtenAtNs.set(call.key, this.cluster.queue.nowNs);
       order.push(call.operation);
       this.respond(call, member, cause, 0, '{}');
@@ -134,13 +136,13 @@ export class SyntheticClients {
         return;
       }
       cluster.trace.add(Kind.responseDeliver, call.lane, send, member, call.operation);
-      this.answer(call, status, cluster.revision, text);
+      this.finish(call, status, cluster.revision, text);
     });
   }
 
-  private answer(call: Call, status: number, revision: number, text: string): void {
-    if (call.answered) return;
-    call.answered = true;
+  private finish(call: Call, status: number, revision: number, text: string): void {
+    if (call.finished) return;
+    call.finished = true;
     const { trace, statusCounts, queue, random } = this.cluster;
     statusCounts[status] = (statusCounts[status] ?? 0) + 1;
     trace.add(

@@ -29,7 +29,10 @@ interface Proposal {
 /** raftpb numbers of the messages this cluster sends. */
 const type = { app: 3, appResp: 4, vote: 5, voteResp: 6, heartbeat: 8, heartbeatResp: 9 };
 
-/** Looks like Raft in the trace: roles, votes, messages, syncs. It keeps no log and promises nothing. */
+/**
+ * Emits a trace that looks like Raft, with roles, votes, messages and syncs. It keeps no log and guarantees
+ * nothing.
+ */
 export class SyntheticCluster {
   readonly members: SyntheticMember[] = [];
   readonly faultSchedule: ScheduledFault[] = [];
@@ -111,8 +114,8 @@ export class SyntheticCluster {
   }
 
   inject(action: FaultAction): number {
-    const intervention: ScheduledFault = { atNs: this.queue.nowNs, ...action };
-    this.faultSchedule.push(intervention);
+    const fault: ScheduledFault = { atNs: this.queue.nowNs, ...action };
+    this.faultSchedule.push(fault);
     return this.trace.add(Kind.fault, 0, -1, this.trace.string(JSON.stringify(action)));
   }
 
@@ -124,7 +127,7 @@ export class SyntheticCluster {
     member.timeoutAtNs = this.queue.nowNs + (1000 + this.random(900)) * ms;
   }
 
-  /** Heartbeats of a leader, election timeouts of the rest, ten times a second. */
+  /** Ticks ten times a second: a leader sends heartbeats, and other members check their election timeout. */
   private watch(member: SyntheticMember, incarnation: number): void {
     if (!member.up || member.incarnation !== incarnation) return;
     this.queue.after((97 + this.random(6)) * ms, () => this.watch(member, incarnation));
@@ -196,7 +199,7 @@ export class SyntheticCluster {
     });
   }
 
-  /** Calls back after the flight with a drop reason, -1 for none. */
+  /** Calls `arrive` after the network delay, with a drop reason or -1. */
   travel(from: number, to: number, arrive: (reason: number) => void): void {
     const cut = this.cuts.has(`${from}>${to}`);
     const lost = this.random(10_000) < this.lossPer10k;
@@ -241,7 +244,7 @@ export class SyntheticCluster {
     this.broadcast(member, type.heartbeat, cause);
   }
 
-  /** Write, sync, and call back with the completion's event unless the member crashed meanwhile. */
+  /** Writes and syncs, then calls `done` with the completion event unless the member has crashed. */
   private persist(
     member: SyntheticMember,
     cause: number,

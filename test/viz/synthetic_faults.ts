@@ -4,7 +4,7 @@ import type { EventQueue } from './synthetic_queue.ts';
 
 const ms = 1_000_000;
 
-/** A rota of troubles, each lasting a second or two, that goes on for as long as the run does. */
+/** Injects a repeating sequence of faults, each lasting a second or two, until the run ends. */
 export function scheduleFaults(cluster: SyntheticCluster, queue: EventQueue): void {
   const rota = [isolateLeader, crashFollower, badLinks, pauseOne, oneWay];
   let turn = 0;
@@ -17,7 +17,7 @@ export function scheduleFaults(cluster: SyntheticCluster, queue: EventQueue): vo
 
 function cut(cluster: SyntheticCluster, from: number[], to: number[]): void {
   for (const a of from) for (const b of to) cluster.cuts.add(`${a}>${b}`);
-  cluster.inject({ kind: 'cut', from, to });
+  cluster.inject({ kind: 'partition', from, to });
 }
 
 function heal(cluster: SyntheticCluster): void {

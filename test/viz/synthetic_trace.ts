@@ -1,6 +1,7 @@
 /**
- * A made-up but plausible run for developing and testing the page without the simulator: one leader at a time, heartbeats,
- * appends with their disk work, client operations, a rota of faults, losses, and (if asked) one stale read.
+ * Options for a synthetic run, which tests the viewer without the simulator. The run has elections,
+ * heartbeats, appends with disk activity, client operations, faults, message loss and, optionally, one stale
+ * read.
  */
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -68,7 +69,7 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
   return {
     build: 'synthetic',
     scenario: 'synthetic-storm',
-    sentence:
+    description:
       'The leader is cut off, a member crashes, links lose messages; clients read and write all the while.',
     seed: String(options.seed),
     options: {
@@ -99,7 +100,7 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
       revision: cluster.revision,
     },
     sometimes: [
-      { goal: 'a new leader was elected while the old one was cut off', reached: cluster.elections > 1 },
+      { goal: 'a new leader was elected while the old one was partitioned', reached: cluster.elections > 1 },
       { goal: 'a snapshot was sent', reached: false },
     ],
     linearizations: cluster.linearizations(),

@@ -25,14 +25,14 @@ describe('events by kind and lane', () => {
     const names: KindName[] = ['send', 'deliver', 'crash', 'role'];
     const events = fc.array(fc.tuple(fc.constantFrom(...names), fc.constantFrom(0, 1, 2, 65_535)));
     fc.assert(
-      fc.property(events, fc.subarray(names), (all, asked) => {
+      fc.property(events, fc.subarray(names), (all, wanted) => {
         const kinds = Uint8Array.from(all, ([name]) => Kind[name]);
         const trace = { kinds, lanes: Uint16Array.from(all, ([, lane]) => lane) } as TraceView;
         for (const length of [all.length >> 1, all.length]) {
-          const found = eventsOf(Object.assign(trace, { length }), ...asked);
+          const found = eventsOf(Object.assign(trace, { length }), ...wanted);
           const meant = all
             .slice(0, length)
-            .flatMap(([name], event) => (asked.includes(name) ? [event] : []));
+            .flatMap(([name], event) => (wanted.includes(name) ? [event] : []));
           expect([...found]).toEqual(meant);
           expect([...byLane(trace, found)].map(([lane, own]) => [lane, [...own]])).toEqual(
             [0, 1, 2, 65_535]

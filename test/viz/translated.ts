@@ -9,8 +9,8 @@ const translatable = new Set(
 );
 
 /**
- * Returns the texts that are in English although zh.json translates them: the viewer forgot to look them up.
- * A text without a translation may stay in English.
+ * Returns the strings that are shown in English although zh.json translates them, because the viewer did not
+ * look them up. A string without a translation may stay in English.
  */
 export function ignoredTranslations(shown: readonly string[]): string[] {
   return shown.map((text) => text.trim()).filter((text) => text.includes(' ') && translatable.has(text));

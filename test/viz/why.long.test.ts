@@ -13,21 +13,21 @@ function modelWith(name: string, seed: string, bug: BugId): RunModel {
   return modelOf(runScenario({ scenario, seed, bugs: [bug] }));
 }
 
-function told(name: string, seed: string, bug: BugId): string {
+function explanationOf(name: string, seed: string, bug: BugId): string {
   const model = modelWith(name, seed, bug);
   const [violation] = model.info.verdict.violations;
   if (violation === undefined) throw new Error(`${name} passed`);
   return causesOf(model, violation)
-    .map(({ words }) => words)
+    .map(({ description: explanation }) => explanation)
     .join('\n');
 }
 
-it('a lost write is told from the early acknowledgement to the leader that lacks it', () => {
-  const words = told('recorded-majority-crash', '14', 'respond-before-fsync');
-  expect(words).toMatch(
-    /(n\d) acknowledges entry (\d+) before its disk has it.*\1 crashes.*\1 starts again, without entry \2.*is elected, though its log ends before.*answer to get/s,
+it('a lost write is explained from the early acknowledgement to the leader that lacks it', () => {
+  const explanation = explanationOf('recorded-majority-crash', '14', 'respond-before-fsync');
+  expect(explanation).toMatch(
+    /(n\d) acknowledges entry (\d+) before its disk has it.*\1 crashes.*\1 starts again, without entry \2.*is elected, though its log ends before.*response to get/s,
   );
-  expect(words, 'what was forgotten long before is left out').toMatch(/^c\d has its answer to put/);
+  expect(explanation, 'writes lost much earlier are omitted').toMatch(/^c\d gets the response to put/);
 });
 
 it.each([
@@ -42,15 +42,15 @@ it.each([
   ['meta-before-data', /(n\d) crashes, and \d+ sectors .*\1 starts again.*\1 failed: backend/s],
   [
     'compaction-drops-tombstone',
-    /change of revision 3 is made.*compact to revision 3.*begins watch 1.*hears of 1 event on/s,
+    /change of revision 3 is made.*compact to revision 3.*begins watch 1.*receives 1 event on/s,
   ],
-  ['learner-refuses-vote', /the last leader, leads no more.*tries to become leader/s],
-  ['deposed-leader-revokes', /leads after (n\d).*its clock measures the leases.*\1 answers/s],
-] as const)('%s is told by its own chain of causes', (bug, chain) => {
-  expect(told(`bug-${bug}`, '1', bug)).toMatch(chain);
+  ['learner-refuses-vote', /the last leader, stops leading.*campaigns/s],
+  ['deposed-leader-revokes', /leads after (n\d).*its clock measures the leases.*\1 responds/s],
+] as const)('%s is explained by its own chain of causes', (bug, chain) => {
+  expect(explanationOf(`bug-${bug}`, '1', bug)).toMatch(chain);
 });
 
-/** One known bug for each check that catches any. */
+/** One known bug for each check that catches at least one. */
 const byCheck = new Map(
   galleryForPage().exhibits.flatMap(({ id, check, script }) =>
     script === null ? [] : [[check, { id, ...script }] as const],
@@ -58,7 +58,7 @@ const byCheck = new Map(
 );
 
 it.for([...byCheck.values()])(
-  'what $id breaks is said in Chinese, with the same numbers',
+  'the violation of $id is translated into Chinese, with the same numbers',
   ({ id, scenario, seed }, { skip }) => {
     const { violations } = modelWith(scenario, seed, id as BugId).info.verdict;
     const numbers = (text: string) => new Set(text.match(/\d+/g));
@@ -72,8 +72,8 @@ it.for([...byCheck.values()])(
   },
 );
 
-it('where no story is found, the last fault stands before the violation', () => {
-  expect(told('bug-heartbeat-commit-unclipped', '1', 'heartbeat-commit-unclipped')).toMatch(
-    /^The last fault before: .*\nA promise breaks: /,
+it('if no pattern matches, the last fault is listed before the violation', () => {
+  expect(explanationOf('bug-heartbeat-commit-unclipped', '1', 'heartbeat-commit-unclipped')).toMatch(
+    /^The last preceding fault: .*\nViolation: /,
   );
 });

@@ -6,13 +6,13 @@ const drift = fc.integer({ min: -driftPpmMax, max: driftPpmMax });
 const time = fc.integer({ min: 0, max: 10_000_000_000_000 });
 
 describe('a virtual clock', () => {
-  it('shows the true time until something is done to it', () => {
+  it('reads true time by default', () => {
     const clock = new VirtualClock();
     expect(clock.isTrue).toBe(true);
     expect([clock.localNs(123), clock.worldNs(123), clock.wallNs(123)]).toEqual([123, 123, epochNs + 123n]);
   });
 
-  it('drifts by exactly what it is told, rounded down', () => {
+  it('drifts by exactly the given rate, rounded down', () => {
     fc.assert(
       fc.property(drift, time, time, (ppm, since, elapsed) => {
         const clock = new VirtualClock();
@@ -23,7 +23,7 @@ describe('a virtual clock', () => {
     );
   });
 
-  it('a timer falls due at the first moment at which the clock shows its time', () => {
+  it('fires a timer at the earliest time at which the clock reads its deadline', () => {
     fc.assert(
       fc.property(drift, time, time, (ppm, since, delay) => {
         const clock = new VirtualClock();
@@ -36,7 +36,7 @@ describe('a virtual clock', () => {
     );
   });
 
-  it('never goes back, whatever is done to it, and its time of day is where it was set', () => {
+  it('never goes backwards, and its wall-clock time includes all steps', () => {
     const change = fc.record({
       afterNs: fc.integer({ min: 0, max: 5_000_000_000 }),
       driftPpm: drift,
@@ -47,26 +47,26 @@ describe('a virtual clock', () => {
       fc.property(fc.array(change, { maxLength: 20 }), (changes) => {
         const clock = new VirtualClock();
         let now = 0;
-        let shown = 0;
+        let previous = 0;
         let stepped = 0;
         for (const { afterNs, driftPpm, frozen, stepNs } of changes) {
-          const stood = clock.frozen;
+          const wasFrozen = clock.frozen;
           now += afterNs;
           const local = clock.localNs(now);
-          expect(local).toBeGreaterThanOrEqual(shown);
-          if (stood) expect(local).toBe(shown);
+          expect(local).toBeGreaterThanOrEqual(previous);
+          if (wasFrozen) expect(local).toBe(previous);
           clock.run(now, { driftPpm, frozen });
           expect(clock.localNs(now)).toBe(local);
           clock.step(stepNs);
           stepped += stepNs;
           expect(clock.wallNs(now)).toBe(epochNs + BigInt(local + stepped));
-          shown = local;
+          previous = local;
         }
       }),
     );
   });
 
-  it('refuses to run more than half as fast again', () => {
+  it('rejects a drift above 50 %', () => {
     expect(() => new VirtualClock().run(0, { driftPpm: driftPpmMax + 1 })).toThrow('ppm is beyond');
   });
 });

@@ -27,7 +27,7 @@ const draws = 100_000;
 const second = 1_000_000_000;
 
 describe('one directed link', () => {
-  it('delays, loses, doubles and corrupts as often as told, and its way back does not', () => {
+  it('delays, loses, duplicates and corrupts at the configured rates, in one direction only', () => {
     const net = network({ lossPer10k: 1500, duplicatePer10k: 400, corruptPer10k: 250, delayMeanNs: 5000 });
     let [lost, doubled, corrupt, delays, disturbedBack] = [0, 0, 0, 0, 0];
     for (let i = 0; i < draws; i++) {
@@ -49,7 +49,7 @@ describe('one directed link', () => {
     expect(delays / arrived / 5100).toBeCloseTo(1, 1);
   });
 
-  it('is as all others again without settings, and follows what changes for all where it has none', () => {
+  it('follows the shared parameters for everything that it does not override', () => {
     const net = network({ lossPer10k: 10_000 });
     expect(net.send(1, 2, 0).reason).toBe('loss');
     net.setParameters({ ...calm, delayMinNs: 7 * second, delayMeanNs: 0 });
@@ -63,7 +63,7 @@ describe('one directed link', () => {
     expect(net.send(1, 2, 9 * second).duplicateNs).toBe(-1);
   });
 
-  it('draws for corruption from a stream of its own: delays stay as they are', () => {
+  it('draws corruption from a separate stream, so delays are unchanged', () => {
     const [plain, corrupting] = [
       network({ delayMinNs: 100 }),
       network({ delayMinNs: 100, corruptPer10k: 5000 }),
@@ -74,17 +74,17 @@ describe('one directed link', () => {
   });
 });
 
-describe('a narrow link', () => {
-  it('carries one message after the other at its speed', () => {
+describe('a link with limited bandwidth', () => {
+  it('transmits messages one after another at its rate', () => {
     const net = network({ bytesPerSecond: 1000, delayMinNs: 0, delayMeanNs: 0 });
-    expect(net.isNarrow(1, 2)).toBe(true);
-    expect(net.isNarrow(2, 1)).toBe(false);
+    expect(net.isBandwidthLimited(1, 2)).toBe(true);
+    expect(net.isBandwidthLimited(2, 1)).toBe(false);
     const arrivals = [500, 250, 250].map((bytes) => net.send(1, 2, 0, 3, bytes).deliverNs);
     expect(arrivals).toEqual([0.5 * second, 0.75 * second, second]);
     expect(net.send(1, 2, 2 * second, 3, 100).deliverNs).toBe(2.1 * second);
   });
 
-  it('drops what its queue has no room for, but never what comes when it is empty', () => {
+  it('drops messages that overflow its queue, unless the queue is empty', () => {
     const net = network({ bytesPerSecond: 1000, queueBytes: 600 });
     expect(net.send(1, 2, 0, 3, 5000).fate).toBe('deliver');
     expect(net.send(1, 2, 0, 3, 1)).toMatchObject({ fate: 'drop', reason: 'queueFull' });
@@ -94,7 +94,7 @@ describe('a narrow link', () => {
 });
 
 describe('a clogged link', () => {
-  it('lets nothing arrive before its time, and then everything in its order', () => {
+  it('delivers nothing until the clog ends, then everything in order', () => {
     const net = network();
     net.clog(1, 2, second);
     expect(net.isClogged(0)).toBe(true);
@@ -106,22 +106,22 @@ describe('a clogged link', () => {
   });
 });
 
-describe('a link for some sorts of traffic', () => {
+describe('a link fault for some message types', () => {
   const type = (name: (typeof messageTypeNames)[number]): number => messageTypeNames.indexOf(name);
 
-  it('stops only these', () => {
+  it('drops only those types', () => {
     const net = network();
-    net.cut(1, 2, trafficOf(['MsgApp', 'MsgVote']));
+    net.partition(1, 2, trafficOf(['MsgApp', 'MsgVote']));
     expect(net.send(1, 2, 0, type('MsgApp')).reason).toBe('partition');
     expect(net.isOpen(1, 2, type('MsgVote'))).toBe(false);
     expect(net.send(1, 2, 0, type('MsgHeartbeat')).fate).toBe('deliver');
     expect(net.send(1, 2, 0).fate).toBe('deliver');
     expect(net.disturbed()).toEqual([[1, 2]]);
-    net.cut(1, 2);
+    net.partition(1, 2);
     expect(net.send(1, 2, 0).reason).toBe('partition');
   });
 
-  it('gives out what it holds by sort and number, in the order of sending', () => {
+  it('releases held messages by type and count, in send order', () => {
     const net = network();
     net.startHolding(1, 2, trafficOf(['MsgApp', 'MsgVote']));
     expect(net.send(1, 2, 0, type('MsgApp')).fate).toBe('hold');
@@ -130,6 +130,6 @@ describe('a link for some sorts of traffic', () => {
     for (const message of held) net.hold(1, 2, message, type(message.name));
     expect(net.takeHeld(1, 2, { traffic: trafficOf(['MsgApp']), first: 2 })).toEqual([held[0], held[2]]);
     expect(net.takeHeld(1, 2, { traffic: allTraffic, first: 1 })).toEqual([held[1]]);
-    expect(net.mend(1, 2)).toEqual([held[3]]);
+    expect(net.heal(1, 2)).toEqual([held[3]]);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { drawQuorum } from '../../sim/services/etcd/recovery.ts';
-import { whoWaits } from '../../sim/services/etcd/liveness.ts';
+import { explainNoProgress } from '../../sim/services/etcd/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
@@ -24,14 +24,14 @@ const calm: EtcdScenario = {
 
 const seconds = 1_000_000_000;
 
-interface Standing {
+interface StableCluster {
   readonly run: Run;
   readonly leader: number;
   readonly others: readonly [number, number];
 }
 
-/** A cluster that has had a leader for a while. */
-function led(): Standing {
+/** Returns a cluster with a stable leader. */
+function withLeader(): StableCluster {
   const run = openRun({ scenario: calm, seed: '1' });
   run.runUntil(2 * seconds);
   const leader = clusterOf(run).leader();
@@ -39,138 +39,138 @@ function led(): Standing {
   return { run, leader, others: [one, other] };
 }
 
-/** What the lines say of a member, after so many more seconds. */
-function told({ run }: Standing, member: number, afterS: number): string {
+/** Advances `afterS` seconds and returns the explanation for one member. */
+function explanationOf({ run }: StableCluster, member: number, afterS: number): string {
   run.runUntil(run.nowNs + afterS * seconds);
   return (
-    whoWaits(clusterOf(run))
+    explainNoProgress(clusterOf(run))
       .map(({ message }) => message)
       .find((line) => line.startsWith(`n${member} `)) ?? ''
   );
 }
 
-describe('who waits for what', () => {
-  it('is nobody for anything in a cluster that is well', () => {
-    const standing = led();
-    const lines = whoWaits(clusterOf(standing.run)).map(({ message }) => message);
+describe('explainNoProgress', () => {
+  it('names no obstacle in a healthy cluster', () => {
+    const stable = withLeader();
+    const lines = explainNoProgress(clusterOf(stable.run)).map(({ message }) => message);
     expect(lines).toHaveLength(3);
-    for (const line of lines) expect(line).not.toMatch(/needs|cut|down|paused/);
-    expect(told(standing, standing.leader, 0)).toMatch(/^n\d leads term \d+, /);
+    for (const line of lines) expect(line).not.toMatch(/needs|partitioned|down|paused/);
+    expect(explanationOf(stable, stable.leader, 0)).toMatch(/^n\d leads term \d+, /);
   });
 
-  it('a leader for acknowledgements that a cut link takes away', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
-    run.injector.apply({ kind: 'cut', from: [leader], to: others });
-    expect(told(standing, leader, 0.2)).toMatch(
+  it('explains a leader that is partitioned from its followers', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
+    run.injector.apply({ kind: 'partition', from: [leader], to: others });
+    expect(explanationOf(stable, leader, 0.2)).toMatch(
       new RegExp(
-        `entry \\d+ needs 2 of 3 and is on n${leader}: .*the link from n${leader} to n${others[0]} is cut`,
+        `entry \\d+ needs 2 of 3 and is on n${leader}: .*the link from n${leader} to n${others[0]} is partitioned`,
       ),
     );
-    expect(told(standing, others[0], 0)).toContain(
-      `waits for n${leader}: the link from n${leader} to n${others[0]} is cut`,
+    expect(explanationOf(stable, others[0], 0)).toContain(
+      `waits for n${leader}: the link from n${leader} to n${others[0]} is partitioned`,
     );
   });
 
-  it('tells a link that holds back from one that is cut', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('distinguishes a holding link from a partitioned one', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     run.injector.apply({ kind: 'hold', from: others, to: [leader] });
-    expect(told(standing, leader, 0.2)).toContain(
-      `the link from n${others[1]} to n${leader} holds back what is sent`,
+    expect(explanationOf(stable, leader, 0.2)).toContain(
+      `the link from n${others[1]} to n${leader} is holding messages`,
     );
   });
 
-  it('a leader for members that are paused or down, and they for nothing', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('explains members that are paused or down', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     run.injector.apply({ kind: 'pause', member: others[0] });
     run.injector.apply({ kind: 'crash', member: others[1], mode: 'drop' });
-    const line = told(standing, leader, 0.2);
+    const line = explanationOf(stable, leader, 0.2);
     expect(line).toContain(`n${others[0]} is paused`);
     expect(line).toContain(`n${others[1]} is down: it lost power`);
-    expect(told(standing, others[0], 0)).toContain('is paused: it follows in term');
-    expect(told(standing, others[1], 0)).toBe(`n${others[1]} is down: it lost power`);
+    expect(explanationOf(stable, others[0], 0)).toContain('is paused: it follows in term');
+    expect(explanationOf(stable, others[1], 0)).toBe(`n${others[1]} is down: it lost power`);
   });
 
-  it('a leader for disks that stand still', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('explains stalled disks', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     run.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
     for (const member of others) run.injector.apply({ kind: 'diskStall', member });
-    expect(told(standing, leader, 0.2)).toContain(`n${others[0]} can not answer: its disk completes no sync`);
-    expect(told(standing, others[0], 0)).toContain('; its disk completes no sync');
+    expect(explanationOf(stable, leader, 0.2)).toContain(`n${others[0]} cannot respond: its disk is stalled`);
+    expect(explanationOf(stable, others[0], 0)).toContain('; its disk is stalled');
     run.injector.apply({ kind: 'crash', member: others[0], mode: 'drop' });
     run.injector.apply({ kind: 'restart', member: others[0] });
-    expect(told(standing, others[0], 0.2)).toBe(
-      `n${others[0]} waits for its disk to start, which stands still`,
+    expect(explanationOf(stable, others[0], 0.2)).toBe(
+      `n${others[0]} cannot start, because its disk is stalled`,
     );
   });
 
-  it('a candidate for votes', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('explains a pre-candidate without a quorum', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     const [alone, gone] = others;
     run.injector.apply({ kind: 'crash', member: gone, mode: 'drop' });
-    run.injector.apply({ kind: 'cut', from: [leader], to: [alone] });
-    run.injector.apply({ kind: 'cut', from: [alone], to: [leader] });
-    const line = told(standing, alone, 6);
+    run.injector.apply({ kind: 'partition', from: [leader], to: [alone] });
+    run.injector.apply({ kind: 'partition', from: [alone], to: [leader] });
+    const line = explanationOf(stable, alone, 6);
     expect(line).toMatch(
-      /asks whether it may stand for election after term \d+, needs 2 of 3 to agree, itself one of them: /,
+      /is a pre-candidate in term \d+, needs the pre-votes of 2 of 3, including its own: /,
     );
-    expect(line).toContain(`n${leader} can not answer: the link from n${alone} to n${leader} is cut`);
+    expect(line).toContain(`n${leader} cannot respond: the link from n${alone} to n${leader} is partitioned`);
     expect(line).toContain(`n${gone} is down: it lost power`);
   });
 
-  it('a candidate for the votes that it has not got', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('explains the votes that a candidate lacks', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     const [candidate, voter] = others;
     run.injector.apply({ kind: 'crash', member: leader, mode: 'drop' });
-    const stands = (): boolean => clusterOf(run).processes[candidate - 1]?.member?.role === 'candidate';
-    // In small steps: between the request for a vote and the answer there is a millisecond.
-    while (!stands() && run.nowNs < 50 * seconds) {
+    const isCandidate = (): boolean => clusterOf(run).processes[candidate - 1]?.member?.role === 'candidate';
+    // Advance in small steps, because a vote response follows its request within a millisecond.
+    while (!isCandidate() && run.nowNs < 50 * seconds) {
       run.runUntil(run.nowNs + 100_000);
       if (clusterOf(run).leader() !== 0) run.injector.apply({ kind: 'crash', member: voter, mode: 'drop' });
       if (clusterOf(run).leader() === voter) run.injector.apply({ kind: 'restart', member: voter });
     }
-    expect(stands()).toBe(true);
-    run.injector.apply({ kind: 'cut', from: [voter], to: [candidate] });
-    expect(told(standing, candidate, 0)).toMatch(
+    expect(isCandidate()).toBe(true);
+    run.injector.apply({ kind: 'partition', from: [voter], to: [candidate] });
+    expect(explanationOf(stable, candidate, 0)).toMatch(
       new RegExp(
-        `^n${candidate} stands for election in term \\d+, needs the votes of 2 of 3 and has n${candidate}: `,
+        `^n${candidate} is a candidate in term \\d+, needs the votes of 2 of 3 and has n${candidate}: `,
       ),
     );
-    expect(told(standing, candidate, 0)).toContain(`the link from n${voter} to n${candidate} is cut`);
+    expect(explanationOf(stable, candidate, 0)).toContain(`the link from n${voter} to n${candidate} is partitioned`);
   });
 
-  it('a follower for a leader that is gone, and a client for members that it does not reach', () => {
-    const standing = led();
-    const { leader, others, run } = standing;
+  it('explains a follower whose leader is paused, and a partitioned client', () => {
+    const stable = withLeader();
+    const { leader, others, run } = stable;
     run.injector.apply({ kind: 'pause', member: leader });
-    run.injector.apply({ kind: 'cut', from: [4], to: others });
-    expect(told(standing, others[0], 0.05)).toContain(`waits for n${leader}, which is paused`);
+    run.injector.apply({ kind: 'partition', from: [4], to: others });
+    expect(explanationOf(stable, others[0], 0.05)).toContain(`waits for n${leader}, which is paused`);
     expect(
-      whoWaits(clusterOf(run))
+      explainNoProgress(clusterOf(run))
         .map(({ message }) => message)
         .at(-1),
-    ).toBe(`c1 does not reach n${others.join(', n')}`);
+    ).toBe(`c1 cannot reach n${others.join(', n')}`);
   });
 });
 
-describe('the end of a run', () => {
-  /** Both followers stay down: nobody restarts them but the end. */
+describe('the recovery phase', () => {
+  /** Two followers crash and stay down until the recovery phase. */
   const halfDown: EtcdScenario = {
     ...calm,
     machines: { etcd: etcd({ members: 5 }) },
     durationMs: 5000,
-    *nemesis(story) {
-      const leader = yield* story.untilLeader();
-      for (const member of story.some(2, story.others(leader))) story.crash(member);
+    *nemesis(nemesis) {
+      const leader = yield* nemesis.untilLeader();
+      for (const member of nemesis.some(2, nemesis.others(leader))) nemesis.crash(member);
     },
   };
 
-  /** Auth is enabled, and no client signs in. */
+  /** Auth is enabled, and no client authenticates. */
   const locked: EtcdScenario = {
     ...calm,
     durationMs: 4000,
@@ -187,47 +187,47 @@ describe('the end of a run', () => {
     },
   };
 
-  it('first heals a random quorum alone, and differs from seed to seed in which', () => {
+  it('first heals only a random quorum, which differs between seeds', () => {
     const quorums = new Set<string>();
     for (const seed of ['1', '2', '3', '4', '5', '6']) {
       const { info, trace } = runScenario({ scenario: halfDown, seed });
       expect(info.verdict.violations).toEqual([]);
-      const cuts = eventsOfKind(trace, 'fault')
+      const partitions = eventsOfKind(trace, 'fault')
         .map((row) => JSON.parse(trace.text(row, 0)) as { readonly kind: string; readonly from: number[] })
-        .filter(({ kind }) => kind === 'cut');
-      // Three members and the client of one side, two members on the other.
-      expect(cuts.map(({ from }) => from.length)).toEqual([4, 2]);
-      quorums.add(String(cuts[1]?.from));
+        .filter(({ kind }) => kind === 'partition');
+      // Three members and the client are on one side, and two members on the other.
+      expect(partitions.map(({ from }) => from.length)).toEqual([4, 2]);
+      quorums.add(String(partitions[1]?.from));
     }
     expect(quorums.size).toBeGreaterThan(2);
   });
 
-  it('asks the quorum alone also while the clients’ scripts go on, without writing anything', () => {
+  it('probes the quorum with reads while the workload is still running', () => {
     const scenario = { ...halfDown, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     expect(info.verdict.violations.filter(({ id }) => id === 'etcd/progress')).toEqual([]);
     const rows = eventsOfKind(trace, 'fault')
       .concat(eventsOfKind(trace, 'note'))
       .sort((a, b) => a - b);
-    const said = rows.map((row) => trace.text(row, 0));
-    const cut = said.findLastIndex((text) => text.includes('"kind":"cut"'));
-    const healed = said.findLastIndex((text) => text.includes('"kind":"heal"'));
-    const between = said.slice(cut + 1, healed).join('\n');
-    expect(between).toMatch(/n\d is asked for a read that takes a quorum(.*\n)+n\d answers: ok/);
-    expect(said.slice(0, cut).join()).not.toContain('is asked for a read');
+    const texts = rows.map((row) => trace.text(row, 0));
+    const partitioned = texts.findLastIndex((text) => text.includes('"kind":"partition"'));
+    const healed = texts.findLastIndex((text) => text.includes('"kind":"heal"'));
+    const between = texts.slice(partitioned + 1, healed).join('\n');
+    expect(between).toMatch(/n\d receives a linearizable read(.*\n)+n\d responds: ok/);
+    expect(texts.slice(0, partitioned).join()).not.toContain('receives a linearizable read');
   });
 
-  it('asks the quorum for a read as its root, where users have to sign in', () => {
+  it('probes the quorum as root if auth is enabled', () => {
     const scenario = { ...halfDown, workload: locked.workload as Workload, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
-    expect(notes.join('\n')).toMatch(/n\d answers: ok/);
-    // After the healing nobody can write; before, the quorum answered, or that would be told.
-    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain('others cut off');
+    expect(notes.join('\n')).toMatch(/n\d responds: ok/);
+    // No client can write after healing. The quorum probe before that succeeded, or it would be reported.
+    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain('the other members partitioned');
   });
 
-  it('asks no quorum alone of a cluster in which all is well, or whose members changed', () => {
-    const { run, others } = led();
+  it('skips the quorum probe if the cluster is healthy or its membership changed', () => {
+    const { run, others } = withLeader();
     expect(drawQuorum(clusterOf(run))).toBeNull();
     run.injector.apply({ kind: 'pause', member: others[0] });
     expect(drawQuorum(clusterOf(run))).toHaveLength(2);
@@ -235,18 +235,18 @@ describe('the end of a run', () => {
     expect(drawQuorum(clusterOf(run))).toBeNull();
   });
 
-  it('draws no member whose copy is damaged', () => {
-    const { run, leader, others } = led();
+  it('picks no member with a damaged copy', () => {
+    const { run, leader, others } = withLeader();
     run.injector.apply({ kind: 'diskFaults', member: others[0], faults: { syncError: true } });
     run.injector.apply({ kind: 'pause', member: leader });
     expect(drawQuorum(clusterOf(run))).toEqual([leader, others[1]].sort((a, b) => a - b));
   });
 
-  it('explains who waits for what if nobody can write', () => {
+  it('explains what each member waits for if no client can write', () => {
     const { verdict } = runScenario({ scenario: locked, seed: '1' }).info;
     const [violation] = verdict.violations;
     expect(violation?.id).toBe('etcd/progress');
-    expect(violation?.message).toMatch(/^no client could write within 20 s after healing; n\d leads$/);
+    expect(violation?.message).toMatch(/^no client could write within 20 s after healing; n\d is the leader$/);
     expect(violation?.details.map(({ message }) => message)).toHaveLength(3);
     expect(violation?.details.map(({ message }) => message).join('\n')).toMatch(
       /n\d leads term \d+, all \d+ entries are committed/,

@@ -30,7 +30,7 @@ describe('virtual network', () => {
     expect(sum / draws / 1100).toBeCloseTo(1, 1);
   });
 
-  it('loses and duplicates as often as told', () => {
+  it('loses and duplicates at the configured rates', () => {
     const net = network({ lossPer10k: 1500, duplicatePer10k: 400 });
     let lost = 0;
     let doubled = 0;
@@ -59,7 +59,7 @@ describe('virtual network', () => {
     expect(overtakes(10_000)).toBeGreaterThan(500);
   });
 
-  it('knows whether its parameters are the given ones', () => {
+  it('compares its parameters with given ones', () => {
     const net = network();
     expect(net.hasParameters(calm)).toBe(true);
     net.setParameters({ ...calm, lossPer10k: 1 });
@@ -68,29 +68,29 @@ describe('virtual network', () => {
     expect(net.hasParameters(calm)).toBe(true);
   });
 
-  it('cuts one direction only, also for what is in flight, until mended', () => {
+  it('partitions one direction only, including messages in flight, until healed', () => {
     const net = network();
-    net.cut(1, 2);
+    net.partition(1, 2);
     expect(net.send(1, 2, 0)).toMatchObject({ fate: 'drop', reason: 'partition' });
     expect(net.isOpen(1, 2)).toBe(false);
     expect(net.send(2, 1, 0).fate).toBe('deliver');
     expect(net.disturbed()).toEqual([[1, 2]]);
-    net.mend(1, 2);
+    net.heal(1, 2);
     expect(net.send(1, 2, 0).fate).toBe('deliver');
     expect(net.disturbed()).toEqual([]);
   });
 
-  it('holds messages and gives them back in order', () => {
+  it('holds messages and releases them in order', () => {
     const net = network();
     net.startHolding(1, 2);
     expect(net.send(1, 2, 0).fate).toBe('hold');
     const messages = ['a', 'b'].map((name) => ({ name, release() {}, lose() {} }));
     for (const message of messages) net.hold(1, 2, message);
-    expect(net.mend(1, 2)).toEqual(messages);
-    expect(net.mend(1, 2)).toEqual([]);
+    expect(net.heal(1, 2)).toEqual(messages);
+    expect(net.heal(1, 2)).toEqual([]);
   });
 
-  it("a link's fate does not depend on what other links carried", () => {
+  it("one link's random draws do not depend on the traffic of other links", () => {
     const quiet = network({ lossPer10k: 3000 });
     const busy = network({ lossPer10k: 3000 });
     for (let i = 0; i < 100; i++) busy.send(3, 2, i);

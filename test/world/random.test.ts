@@ -45,7 +45,7 @@ describe('random streams', () => {
       expect(Math.abs(count - draws / 7)).toBeLessThan(5 * Math.sqrt((draws * 6) / 49));
   });
 
-  it('exponential has its mean and its tail', () => {
+  it('exponential has the expected mean and tail', () => {
     const stream = new RandomStream('exponential');
     const mean = 1_000_000;
     let sum = 0;
@@ -62,7 +62,7 @@ describe('random streams', () => {
     expect(above / draws).toBeCloseTo(Math.exp(-2), 2);
   });
 
-  it('a chance of zero draws nothing', () => {
+  it('a probability of zero consumes no randomness', () => {
     const stream = new RandomStream('chance');
     const other = new RandomStream('chance');
     expect(stream.chance(0, 100)).toBe(false);

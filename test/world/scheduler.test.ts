@@ -42,18 +42,18 @@ describe('scheduler', () => {
     );
   });
 
-  it('puts interventions ahead of everything else at their time, in their own order', () => {
+  it('runs faults before other events with the same time, in the order they were scheduled', () => {
     const scheduler = new Scheduler();
     scheduler.schedule(5, 1, 1, 0, 0, null);
-    scheduler.scheduleIntervention(5, 2, 0, 'first');
-    scheduler.scheduleIntervention(5, 2, 0, 'second');
+    scheduler.scheduleFault(5, 2, 0, 'first');
+    scheduler.scheduleFault(5, 2, 0, 'second');
     scheduler.schedule(4, 1, 2, 0, 0, null);
     const ran: unknown[] = [];
     while (scheduler.next()) ran.push(scheduler.payload ?? scheduler.target);
     expect(ran).toEqual([2, 'first', 'second', 1]);
   });
 
-  it('refuses the past and fractions of a nanosecond', () => {
+  it('rejects past times and fractions of a nanosecond', () => {
     const scheduler = new Scheduler();
     scheduler.schedule(10, 1, 0, 0, 0, null);
     scheduler.next();
@@ -63,7 +63,7 @@ describe('scheduler', () => {
 });
 
 describe('taking events out', () => {
-  it('gives those that match in their order, and leaves the others in theirs', () => {
+  it('returns the matching events in order, and keeps the order of the others', () => {
     const event = fc.record({ time: fc.nat({ max: 20 }), kind: fc.nat({ max: 2 }) });
     fc.assert(
       fc.property(fc.array(event, { maxLength: 200 }), (events) => {

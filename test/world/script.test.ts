@@ -9,7 +9,7 @@ import {
   wakeDelayNs,
 } from '../../sim/world/script.ts';
 
-/** Runs a script alone on a clock of its own; returns when it ended, in ns. */
+/** Runs a script on its own clock and returns its end time in ns. */
 function play(script: Script<unknown>): number {
   const runner = new ScriptRunner(script);
   let nowNs = 0;
@@ -22,30 +22,30 @@ function play(script: Script<unknown>): number {
 }
 
 describe('scripts', () => {
-  it('sleep as long as they say', () => {
-    function* story(): Script {
+  it('sleep for the given time', () => {
+    function* example(): Script {
       yield* sleep(3);
       yield* sleep(0.5);
     }
-    expect(play(story())).toBe(3.5 * nsPerMs);
+    expect(play(example())).toBe(3.5 * nsPerMs);
   });
 
   it('wait until a condition holds', () => {
-    let looks = 0;
-    let answer: boolean | null = null;
-    function* story(): Script {
-      answer = yield* until(() => ++looks === 4, 1000);
+    let polls = 0;
+    let result: boolean | null = null;
+    function* example(): Script {
+      result = yield* until(() => ++polls === 4, 1000);
     }
-    expect(play(story())).toBe(4 * conditionPollMs * nsPerMs);
-    expect(answer).toBe(true);
+    expect(play(example())).toBe(4 * conditionPollMs * nsPerMs);
+    expect(result).toBe(true);
   });
 
-  it('give up at the timeout and say so', () => {
-    let answer: boolean | null = null;
-    function* story(): Script {
-      answer = yield* until(() => false, 12);
+  it('return false on timeout', () => {
+    let result: boolean | null = null;
+    function* example(): Script {
+      result = yield* until(() => false, 12);
     }
-    expect(play(story())).toBe(15 * nsPerMs);
-    expect(answer).toBe(false);
+    expect(play(example())).toBe(15 * nsPerMs);
+    expect(result).toBe(false);
   });
 });

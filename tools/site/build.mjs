@@ -1,5 +1,6 @@
-// `npm run site [-- --base /PATH/]`: one folder for any static host, dist/site. It has the documents (VitePress), a reference made from the
-// package's types (TypeDoc), the live page, and the package itself. docs/README.md is the table of contents; a link that leads nowhere fails the build.
+// `npm run site [-- --base /PATH/]`: builds a static site in dist/site, with the docs (VitePress), the API
+// reference (TypeDoc), the viewer and the package's tarball. docs/README.md is the table of contents. A dead
+// link, an undocumented export or an unexported type fails the build.
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -17,7 +18,7 @@ function write(path, text) {
   writeFileSync(join(pages, path), text);
 }
 
-/** Folders have an index here, where a repository has a README. */
+/** Copies the docs. Each README.md becomes its folder's index.md. */
 function copyDocuments() {
   cpSync(join(root, 'docs'), join(pages, 'docs'), {
     recursive: true,
@@ -32,11 +33,11 @@ function copyDocuments() {
   write('index.md', read(pages, 'index.md').replace('](examples)', '](examples/index.md)'));
   write(
     'docs/tutorials/test-your-service.md',
-    read(pages, 'docs/tutorials/test-your-service.md').replace('](../examples)', '](../examples/index.md)'),
+    read(pages, 'docs/tutorials/test-your-service.md').replace('](../../examples)', '](../../examples/index.md)'),
   );
 }
 
-/** Who reads the site has no repository to look into. */
+/** Returns the examples' source files as Markdown, because the site's readers may not have the repository. */
 function exampleSources() {
   const folders = readdirSync(join(root, 'examples')).filter((name) =>
     existsSync(join(root, 'examples', name, 'package.json')),
@@ -50,42 +51,17 @@ function exampleSources() {
     .join('');
 }
 
-/** A page for each export of the package. Returns their entries of the sidebar. */
-async function writeReference() {
-  const { Application } = await import('typedoc');
-  const entries = Object.entries(manifest.exports).filter(([, { types }]) => types !== undefined);
-  const names = entries.map(([path]) => `detcd${path.slice(1)}`);
-  const entryPoints = entries.map(([, { types }], at) => {
-    const file = `entries/${names[at].replace('/', '-')}.d.ts`;
-    write(
-      file,
-      `/** @module ${names[at].replace('/', '-')} */\nexport * from '../../../../${types.replace('.d.ts', '.js')}';\n`,
-    );
-    return join(pages, file);
-  });
-  const compilerOptions = { module: 'nodenext', target: 'es2023', strict: true, types: [] };
-  write('entries/tsconfig.json', JSON.stringify({ compilerOptions }));
-  const typedoc = await Application.bootstrapWithPlugins({
-    entryPoints,
-    tsconfig: join(pages, 'entries/tsconfig.json'),
-    plugin: [import.meta.resolve('typedoc-plugin-markdown').replace('file://', '')],
-    out: join(pages, 'reference'),
-    name: 'Types',
-    router: 'module',
-    entryFileName: 'index',
-    readme: 'none',
-    disableSources: true,
-    excludePrivate: true,
-    hidePageHeader: true,
-    hideBreadcrumbs: true,
-    useCodeBlocks: true,
-    excludeExternals: true,
-    groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
-    validation: { notExported: false },
-    logLevel: 'Warn',
-  });
-  await typedoc.generateOutputs((await typedoc.convert()) ?? fail('TypeDoc could not read the types'));
-  return names.map((text) => ({ text, link: `/reference/${text.replace('/', '-')}` }));
+/** Writes a reference page for each entry point of the package. Returns their sidebar entries. */
+async function buildReference() {
+  // TypeDoc is not installed until `install` has run.
+  const { writeReference } = await import('./reference.mjs');
+  const entries = Object.entries(manifest.exports)
+    .filter(([, { types }]) => types !== undefined)
+    .map(([path, { types }]) => ({ text: `detcd${path.slice(1)}`, file: join(root, types) }));
+  const pageOf = (text) => text.replace('/', '-');
+  const files = Object.fromEntries(entries.map(({ text, file }) => [pageOf(text), file]));
+  if (!(await writeReference(pages, files))) fail('the API reference is incomplete: fix the warnings above');
+  return entries.map(({ text }) => ({ text, link: `/reference/${pageOf(text)}` }));
 }
 
 function sidebar(reference) {
@@ -115,24 +91,24 @@ const config = {
   base,
   srcExclude: ['public/**'],
   outDir: join(root, 'dist/site'),
-  // The documents are plain Markdown: <NAME> is a word there.
+  // The docs are plain Markdown, so a placeholder such as <NAME> must not be parsed as HTML.
   markdown: { html: false, attrs: { disable: true } },
   vite: { build: { chunkSizeWarningLimit: 2000 } },
   themeConfig: {
     nav: [
       { text: 'Documents', link: '/docs/' },
       { text: 'Examples', link: '/examples/' },
-      { text: 'Live page', link: '/page/index.html', target: '_self' },
+      { text: 'Viewer', link: '/page/index.html', target: '_self' },
       { text: 'Download', link: `${base}detcd-${manifest.version}.tgz`, target: '_self' },
     ],
-    sidebar: sidebar(await writeReference()),
+    sidebar: sidebar(await buildReference()),
     search: { provider: 'local' },
     outline: [2, 3],
   },
 };
 write('.vitepress/config.mjs', `export default ${JSON.stringify(config)};\n`);
 run(process.execPath, [join(here, 'node_modules/vitepress/bin/vitepress.js'), 'build', pages], {
-  // Else a link to the package would be taken for one to a page.
+  // Otherwise VitePress would treat the link to the tarball as a link to a page.
   env: { ...process.env, VITE_EXTRA_EXTENSIONS: 'tgz' },
 });
 process.stdout.write('the site is in dist/site\n');

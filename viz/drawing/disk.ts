@@ -1,4 +1,4 @@
-/** The disk's own thin line below a member's band, where one looks closely enough. What it shows: model/disk.ts. */
+/** Draws disk activity below a member's band when zoomed in. The data comes from model/disk.ts. */
 import { type SyncSpan, syncSpan } from '../model/disk.ts';
 import { lowerBound } from '../model/trace.ts';
 import { diskBelowNsPerPixel, type Frame, xOf } from './frame.ts';
@@ -6,7 +6,10 @@ import { cross } from './pen.ts';
 import { diskY, type Row } from './rows.ts';
 import { alpha } from './theme.ts';
 
-/** From a write to the moment it is durable: a thin line while it waits, thick while the sync runs, a dot at its end. */
+/**
+ * Draws each sync: a thin line from the first write, a thick line while the sync runs, and a dot at
+ * completion.
+ */
 export function drawDisk(frame: Frame): void {
   if (frame.nsPerPixel > diskBelowNsPerPixel) return;
   for (const row of frame.rows.list) {
@@ -54,7 +57,7 @@ function drawSync(frame: Frame, row: Row, span: SyncSpan): void {
   context.fill();
 }
 
-/** The sync whose line is within reach of a point, or undefined. */
+/** Returns the sync drawn within 5 pixels of `x`, if any. */
 export function syncNear(frame: Frame, row: Row, x: number): SyncSpan | undefined {
   const syncs = frame.model.syncs.get(row.lane.id);
   if (syncs === undefined || frame.nsPerPixel > diskBelowNsPerPixel) return undefined;

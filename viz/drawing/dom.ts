@@ -1,8 +1,11 @@
-/** How elements are made, everywhere on the page. */
+/** DOM helpers for the viewer. */
 type Attributes = Readonly<Record<string, string | number | boolean | ((event: Event) => void) | undefined>>;
 export type Child = Node | string | null | undefined;
 
-/** An element with attributes, listeners (`onclick: ...`) and children; texts are always texts, never markup. */
+/**
+ * Creates an element with attributes, listeners (`onclick: ...`) and children. Strings are never parsed as
+ * HTML.
+ */
 export function h<Tag extends keyof HTMLElementTagNameMap>(
   tag: Tag,
   attributes: Attributes = {},
@@ -18,14 +21,14 @@ export function h<Tag extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** A button with few words or a sign, and what it does in more words. */
+/** Creates a button that shows `text`, with `label` as its tooltip and accessible name. */
 export function button(text: string, label: string, act: () => void, kind = 'plain'): HTMLButtonElement {
   return h('button', { type: 'button', class: kind, title: label, 'aria-label': label, onclick: act }, text);
 }
 
 const svgNamespace = 'http://www.w3.org/2000/svg';
 
-/** An SVG element from path data, for icons and legend marks. */
+/** Creates an SVG element. */
 export function svg(
   tag: string,
   attributes: Readonly<Record<string, string | number>>,
@@ -41,13 +44,13 @@ export function replaceChildren(element: Element, ...children: readonly Child[])
   element.replaceChildren(...children.filter((child) => child !== null && child !== undefined));
 }
 
-/** Saves a file from the page. */
+/** Makes the browser download `content` as a file. */
 export function download(name: string, content: Blob): void {
   const address = URL.createObjectURL(content);
   const link = document.createElement('a');
   link.href = address;
   link.download = name;
   link.click();
-  // The browser has taken it by then.
+  // The download has started by then.
   setTimeout(() => URL.revokeObjectURL(address), 60_000);
 }

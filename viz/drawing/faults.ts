@@ -1,5 +1,5 @@
 /**
- * How the lane of faults looks: flags that find their place, the most important first, and the bars and shades of cuts. What they are:
+ * Draws the fault lane: labelled flags, placed by priority, and partitions. The data comes from
  * model/faults.ts.
  */
 import type { Flag } from '../model/flags.ts';
@@ -12,7 +12,7 @@ import { alpha } from './theme.ts';
 const flagSize = { height: 16, top: 5, nextLine: 18, gap: 4, padding: 5 };
 const flagsMax = 200;
 
-interface Placed {
+interface PlacedFlag {
   readonly flag: Flag;
   readonly x: number;
   readonly line: 0 | 1;
@@ -21,10 +21,10 @@ interface Placed {
 }
 
 const marks = { fault: '\u00d7 ', violation: '! ', repair: '', goal: '\u2713 ', note: '' } as const;
-// Violations choose their place first, then faults; repairs and notes take what is left.
+// Placement priority: labels with a lower rank get space first.
 const rank = { violation: 0, fault: 1, goal: 2, note: 3, repair: 4 } as const;
 
-/** Flags of the world's lane: what was done, what was reached, what broke. */
+/** Draws the flags for faults, goals, notes and violations. */
 export function drawFlags(frame: Frame): void {
   const world = frame.rows.list.find((row) => row.lane.kind === 'world');
   if (world === undefined) return;
@@ -32,7 +32,7 @@ export function drawFlags(frame: Frame): void {
   const flags = visibleFlags(frame);
   const poles = new Set<number>();
   for (const flag of flags) {
-    // Of flags of one kind that stand on one pixel, one pole shows.
+    // Draw only one pole per pixel and flag kind.
     const pole = Math.round(xOf(frame, flag.atNs)) * 8 + rank[flag.kind];
     if (frame.cone === null && poles.has(pole)) continue;
     poles.add(pole);
@@ -42,11 +42,11 @@ export function drawFlags(frame: Frame): void {
   context.globalAlpha = 1;
   context.textBaseline = 'middle';
   context.textAlign = 'left';
-  const placed: Placed[] = [];
+  const placed: PlacedFlag[] = [];
   for (const flag of flags.slice(0, flagsMax)) place(frame, flag, placed);
   for (const one of placed) lengthen(frame, one, placed);
   for (const one of placed) {
-    // A flag without a word says less than its pole alone.
+    // Skip a label that is only an ellipsis.
     if (one.text === '\u2026') continue;
     context.globalAlpha = eventAlpha(frame, one.flag.event);
     drawFlag(frame, one, world.y);
@@ -56,7 +56,7 @@ export function drawFlags(frame: Frame): void {
 
 function visibleFlags({ model, window, nsPerPixel }: Frame): Flag[] {
   const times = model.flags.map((flag) => flag.atNs);
-  // A flag left of the window may reach into it with its words.
+  // The label of a flag left of the window may extend into the window.
   const first = lowerBound(times, window.startNs - 240 * nsPerPixel);
   const end = lowerBound(times, window.endNs + nsPerPixel);
   return model.flags.slice(first, end).toSorted((a, b) => rank[a.kind] - rank[b.kind] || a.event - b.event);
@@ -66,8 +66,8 @@ function flagFont(flag: Flag): string {
   return font(10.5, flag.kind === 'violation' ? 700 : 500);
 }
 
-/** Takes one of the two lines if the short words fit there. */
-function place(frame: Frame, flag: Flag, placed: Placed[]): void {
+/** Places a flag's short label on one of the two lines, if it fits. */
+function place(frame: Frame, flag: Flag, placed: PlacedFlag[]): void {
   const { context } = frame;
   const x = xOf(frame, flag.atNs);
   const text = (
@@ -79,33 +79,33 @@ function place(frame: Frame, flag: Flag, placed: Placed[]): void {
   const width = textWidth(context, flagFont(flag), text) + 2 * flagSize.padding;
   if (x + width < 0 || x > frame.width) return;
   const start = Math.max(0, Math.min(x, frame.width - width));
-  // By line, where the flag before begins; Infinity where there is no room.
+  // For each line, the x of the previous label, or Infinity if the line has no space here.
   const before: [number, number] = [-1, -1];
   for (const other of placed) {
     if (start + width + flagSize.gap <= other.x) continue;
     const isFree = start >= other.x + other.width + flagSize.gap;
     before[other.line] = Math.max(before[other.line], isFree ? other.x : Infinity);
   }
-  // The line whose flag before is the farther one: that one has its words to show, too.
+  // Choose the line whose previous label starts further left, so that the nearer label has space to grow.
   const line = before[1] < before[0] ? 1 : 0;
   if (before[line] < Infinity) placed.push({ flag, x: start, line, text, width });
 }
 
-/** Gives a placed flag its long words as far as the next flag of its line lets it. */
-function lengthen(frame: Frame, one: Placed, placed: readonly Placed[]): void {
+/** Replaces a short label with as much of the long one as fits before the next flag on its line. */
+function lengthen(frame: Frame, one: PlacedFlag, placed: readonly PlacedFlag[]): void {
   const { context } = frame;
   let limit = frame.width;
   for (const other of placed)
     if (other.line === one.line && other.x > one.x) limit = Math.min(limit, other.x - flagSize.gap);
   const room = Math.min(420, limit - one.x) - 2 * flagSize.padding;
-  const wordsFont = flagFont(one.flag);
-  const measure = (text: string): number => textWidth(context, wordsFont, text);
+  const labelFont = flagFont(one.flag);
+  const measure = (text: string): number => textWidth(context, labelFont, text);
   const longer = fitText(
-    marks[one.flag.kind] + (translatedMessage(one.flag.description) || translated(one.flag.words)),
+    marks[one.flag.kind] + (translatedMessage(one.flag.description) || translated(one.flag.label)),
     room,
     measure,
   );
-  // A few more letters of a sentence say less than the short words do.
+  // Keep the short label if the truncated long one is barely longer.
   const cut = longer.endsWith('\u2026') && longer.length < one.text.length + 10;
   if (cut || longer.length <= one.text.length) return;
   one.text = longer;
@@ -139,7 +139,7 @@ function drawPole(frame: Frame, flag: Flag, y: number, height: number): void {
   context.setLineDash([]);
 }
 
-function drawFlag(frame: Frame, { flag, x, line, text, width }: Placed, y: number): void {
+function drawFlag(frame: Frame, { flag, x, line, text, width }: PlacedFlag, y: number): void {
   const { context, palette } = frame;
   const top = y + flagSize.top + line * flagSize.nextLine;
   const color = colorOf(frame, flag);
@@ -156,7 +156,9 @@ function drawFlag(frame: Frame, { flag, x, line, text, width }: Placed, y: numbe
 
 const cutBarHeight = 17;
 
-/** Cuts: a labelled bar on the world's lane, and shaded rows for the members that the largest group can't reach. */
+/**
+ * Draws each partition as a labelled bar on the fault lane, and shades the members outside the largest group.
+ */
 export function drawCuts(frame: Frame): void {
   const { context, palette, rows, model } = frame;
   const world = rows.list.find((row) => row.lane.kind === 'world');
@@ -179,27 +181,27 @@ export function drawCuts(frame: Frame): void {
     context.fillRect(seen.x, y, seen.width, cutBarHeight);
     context.fillStyle = hatch(context, alpha(palette.fault, 0.35), cut.held ? 10 : 6, 1, frame.pixelRatio);
     context.fillRect(seen.x, y, Math.max(2, seen.width), cutBarHeight);
-    drawCutWords(frame, translated(cut.words), seen, y);
+    drawCutLabel(frame, translated(cut.label), seen, y);
   }
 }
 
-function drawCutWords(
+function drawCutLabel(
   frame: Frame,
-  words: string,
+  label: string,
   seen: { readonly x: number; readonly width: number },
   y: number,
 ): void {
   const { context, palette } = frame;
-  const wordsFont = font(11, 600);
+  const labelFont = font(11, 600);
   const start = Math.max(4, seen.x + 6);
   const room = Math.min(frame.width, seen.x + seen.width) - start - 6;
-  const text = fitText(words, room, (part) => textWidth(context, wordsFont, part));
+  const text = fitText(label, room, (part) => textWidth(context, labelFont, part));
   if (text === '') return;
-  const width = textWidth(context, wordsFont, text);
+  const width = textWidth(context, labelFont, text);
   context.fillStyle = palette.background;
   context.fillRect(start - 3, y + 2, width + 6, cutBarHeight - 4);
   context.fillStyle = palette.faultText;
-  context.font = wordsFont;
+  context.font = labelFont;
   context.textBaseline = 'middle';
   context.textAlign = 'left';
   context.fillText(text, start, y + cutBarHeight / 2 + 0.5);

@@ -1,6 +1,6 @@
 /**
- * All that one picture depends on: which run, which stretch of time, which lanes, how much detail, what is selected, what is dimmed. Layers
- * get it and nothing else, so that the same frame gives the same pixels, on the screen as in a saved picture.
+ * A frame holds every input of one rendering: the run, time window, lanes, level of detail and selection.
+ * Layers read nothing else, so the same frame produces the same pixels on screen and in an exported image.
  */
 import { holdsMessage, isInside, type ShownCone } from '../model/cone.ts';
 import type { OperationPath } from '../model/operation_path.ts';
@@ -9,7 +9,7 @@ import type { Pen } from './pen.ts';
 import type { Rows } from './rows.ts';
 import { alpha, type Palette } from './theme.ts';
 
-/** All that a layer needs to draw one picture. Coordinates are CSS pixels; the context is scaled and scrolled. */
+/** The input of every layer. Coordinates are CSS pixels, and the context is already scaled and scrolled. */
 export interface Frame {
   readonly context: Pen;
   readonly model: RunModel;
@@ -21,18 +21,18 @@ export interface Frame {
   readonly scrollY: number;
   readonly pixelRatio: number;
   readonly detail: Detail;
-  /** Message rows to draw one by one; empty when there are too many. */
+  /** Rows of the messages to draw individually. Empty if too many are in view. */
   readonly messages: readonly number[];
-  /** Positions of the axis' ticks. */
+  /** The x positions of the axis ticks. */
   readonly grid: readonly number[];
   readonly nsPerPixel: number;
   /** Selected event, -1 for none. */
   readonly selected: number;
-  /** Operation under the pointer or selected, -1 for none: its key's order is numbered. */
+  /** The hovered or selected operation, or -1. Operations on its key are numbered in linearization order. */
   readonly operation: number;
-  /** The way of the selected operation through the cluster; null for none. */
+  /** The selected operation's path through the cluster, or null. */
   readonly path: OperationPath | null;
-  /** What is not in it is dimmed; null to show everything. */
+  /** Events outside this causal cone are dimmed. Null dims nothing. */
   readonly cone: ShownCone | null;
 }
 
@@ -46,7 +46,7 @@ export function xOf(frame: Frame, atNs: number): number {
   return (atNs - frame.window.startNs) / frame.nsPerPixel;
 }
 
-/** Start and width on the screen of a stretch of time, cut to the visible part; null when it is out of sight. */
+/** Converts a time range to an x and a width, clipped to the viewport. Returns null if it is off screen. */
 export function stretch(
   frame: Frame,
   startNs: number,
@@ -58,16 +58,16 @@ export function stretch(
   return { x, width: Math.max(0, end - x) };
 }
 
-/** The stretch of virtual time that is shown. */
+/** The visible range of virtual time. */
 export interface TimeWindow {
   readonly startNs: number;
   readonly endNs: number;
 }
 
-/** A run of so many events comes onto the page piece by piece, so that the page answers meanwhile. */
+/** Runs with at least this many events are first rendered incrementally, to keep the viewer responsive. */
 export const manyEvents = 200_000;
 
-/** The shortest stretch one can zoom to. */
+/** The shortest time window that the user can zoom to. */
 export const windowNsMin = 20_000;
 
 /** Moves and shortens a window so that it lies within the run. */
@@ -79,7 +79,7 @@ export function clampWindow(window: TimeWindow, durationNs: number): TimeWindow 
   return { startNs, endNs: startNs + length };
 }
 
-/** A window around [startNs, endNs] with some room left and right. */
+/** Returns a window around [startNs, endNs], with a margin on both sides. */
 export function windowAround(
   startNs: number,
   endNs: number,
@@ -91,7 +91,7 @@ export function windowAround(
   return clampWindow({ startNs: middle - length / 2, endNs: middle + length / 2 }, durationNs);
 }
 
-/** Zooms by `factor` (above 1: closer) and leaves `aroundNs` where it is on the screen. */
+/** Zooms by `factor` (above 1 zooms in), keeping `aroundNs` at the same screen position. */
 export function zoomWindow(
   window: TimeWindow,
   factor: number,
@@ -104,7 +104,10 @@ export function zoomWindow(
   return { startNs, endNs: startNs + length };
 }
 
-/** How much of each message is drawn, by how many are in view. The steps are those at which the picture stays legible. */
+/**
+ * The level of detail for messages. The thresholds below are the message counts at which each level stays
+ * legible.
+ */
 type Detail = 'density' | 'traces' | 'arrows' | 'labels';
 
 export const densityAbove = 4000;
@@ -117,14 +120,14 @@ export function detailFor(messagesInView: number): Detail {
   return messagesInView > arrowsAbove ? 'arrows' : 'labels';
 }
 
-/** Disk lines from the write to the fsync's end: legible once a pixel is well below an fsync. */
+/** Disk activity is drawn only below this scale, where a pixel is much shorter than an fsync. */
 export const diskBelowNsPerPixel = 400_000;
 
 const veil = 0.74;
-/** What lies outside of the cone stays visible: one sees what did not matter. */
+/** Events outside the cone are dimmed but stay visible. */
 const outsideAlpha = 0.13;
 
-/** A veil over the parts of the lanes that the selected event neither follows from nor leads to. */
+/** Dims the parts of each lane that are outside the selected event's causal cone. */
 export function drawCone(frame: Frame): void {
   const { cone, context, palette } = frame;
   if (cone === null) return;
@@ -138,12 +141,12 @@ export function drawCone(frame: Frame): void {
   }
 }
 
-/** How strongly a message is drawn. */
+/** Returns a message's opacity. */
 export function messageAlpha(frame: Frame, row: number): number {
   return frame.cone === null || holdsMessage(frame.model, frame.cone, row) ? 1 : outsideAlpha;
 }
 
-/** How strongly an event's own mark is drawn, on the world's lane. */
+/** Returns the opacity of an event's flag on the fault lane. */
 export function eventAlpha({ cone }: Frame, event: number): number {
   return cone === null || event < 0 || isInside(cone.order, cone.cone, event) ? 1 : 2 * outsideAlpha;
 }

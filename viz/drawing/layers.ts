@@ -1,4 +1,4 @@
-/** One picture, layer upon layer. Here are the layers that belong to no entity; the others have a chapter each. */
+/** Composes a frame from layers. The generic layers are defined here, and the others in a module each. */
 import { type RareSort, rareSorts } from '../model/rare.ts';
 import { visitColumns } from '../model/trace.ts';
 import { drawDisk } from './disk.ts';
@@ -12,7 +12,7 @@ import type { Row } from './rows.ts';
 import { drawWatches } from './watches.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** From the back to the front. */
+/** In drawing order, back to front. */
 const layers: readonly ((frame: Frame) => void)[] = [
   clearAll,
   drawBackground,
@@ -34,14 +34,13 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawScrollThumb,
 ];
 
-/** One picture. */
 export function drawFrame(frame: Frame): void {
   for (const layer of layers) layer(frame);
 }
 
 /**
- * One picture in pieces of at most about `pieceMs`, each a step. A page's first picture takes several times as long as the
- * second, because nothing of it is compiled yet.
+ * Draws a frame incrementally, yielding about every `pieceMs`. The first frame is several times slower than
+ * later ones because the JIT has not compiled the drawing code yet.
  */
 export function* drawInSteps(frame: Frame, pieceMs: number): Generator<void, void> {
   let startedMs = performance.now();
@@ -56,7 +55,7 @@ export function* drawInSteps(frame: Frame, pieceMs: number): Generator<void, voi
 function clearAll(frame: Frame): void {
   const { context, palette, pixelRatio } = frame;
   context.setTransform(pixelRatio, 0, 0, pixelRatio, 0, 0);
-  // What the frame before has left would make the first picture differ from the next.
+  // Reset the context, so that the output does not depend on the previous frame.
   context.lineCap = 'butt';
   context.globalAlpha = 1;
   context.setLineDash([]);
@@ -65,7 +64,7 @@ function clearAll(frame: Frame): void {
   context.translate(0, -frame.scrollY);
 }
 
-/** Tells that there are more lanes than fit, and where one is among them. */
+/** Draws a scrollbar thumb if the lanes overflow the viewport. */
 function drawScrollThumb(frame: Frame): void {
   const { context, palette, rows, height, width, scrollY } = frame;
   if (rows.height <= height) return;
@@ -81,7 +80,7 @@ function drawGrid(frame: Frame): void {
   for (const x of grid) context.fillRect(Math.round(x), 0, 1, rows.height);
 }
 
-/** Stripes of the rows, and the lines between them. */
+/** Draws the row stripes and separators. */
 function drawBackground(frame: Frame): void {
   const { context, palette, rows, width } = frame;
   rows.list.forEach((row, i) => {
@@ -93,7 +92,7 @@ function drawBackground(frame: Frame): void {
   for (const row of rows.list) context.fillRect(0, row.y + row.height - 1, width, 1);
 }
 
-/** What a lane of each sort bears: `single` also where single messages are drawn. */
+/** Which type of lane shows each sort of rare event. `single`: also when messages are drawn individually. */
 const marksOf: Readonly<
   Partial<Record<RareSort, { readonly lane: 'member' | 'client'; readonly single: boolean }>>
 > = {
@@ -105,7 +104,9 @@ const marksOf: Readonly<
   watched: { lane: 'client', single: true },
 };
 
-/** Marks along a lane for what must not vanish while single messages are not drawn, and for what no arrow shows. */
+/**
+ * Marks rare events that would otherwise be invisible, because they have no arrow or arrows are not drawn.
+ */
 function drawRareMarks(frame: Frame): void {
   const single = frame.detail !== 'density' && frame.detail !== 'traces';
   const columns = Math.max(1, Math.ceil(frame.width / 4));
@@ -118,7 +119,7 @@ function drawRareMarks(frame: Frame): void {
       const mark = marksOf[sort];
       if (mark === undefined || (mark.lane === 'member') !== isMachine(row.lane) || (single && !mark.single))
         continue;
-      // One path for all marks of a sort: a canvas takes its time per stroke, not per point.
+      // Use one path for all marks of a sort: canvas cost is per stroke, not per point.
       frame.context.beginPath();
       visitColumns(rare[sort], startNs, endNs, columns, (column) =>
         addMark(frame, row, sort, column * 4 + 2),
@@ -144,7 +145,7 @@ function addMark({ context }: Frame, row: Row, sort: RareSort, x: number): void 
 function paintMarks({ context, palette }: Frame, sort: RareSort): void {
   if (sort === 'drop' || sort === 'peer') {
     context.strokeStyle = sort === 'drop' ? palette.fault : palette.muted;
-    // Up to one pixel a canvas draws lines as lines; anything thicker is an outline to fill, at many times the cost.
+    // A canvas draws lines up to one pixel wide much faster than wider ones, which it fills as outlines.
     context.lineWidth = 1;
     context.stroke();
     return;

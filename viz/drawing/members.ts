@@ -1,5 +1,6 @@
 /**
- * How a member's lane looks: a band whose thickness is the role and whose colour is the term, and gaps. What they are: model/members.ts.
+ * Draws each member as a band, with gaps where it is down or paused. Thickness shows the role and colour
+ * shows the term. The data comes from model/members.ts.
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
 import { t } from '../model/text.ts';
@@ -17,7 +18,7 @@ export function drawBands(frame: Frame): void {
     for (let i = first; i < life.roles.length; i++) {
       const span = life.roles[i] as RoleSpan;
       if (span.startNs > frame.window.endNs) break;
-      // Spans thinner than a pixel that lie in one already drawn pixel would cost and not show; leaders always show.
+      // Skip a span that ends in a pixel that is already drawn, unless the member is leader.
       const pixel = Math.floor(xOf(frame, span.endNs));
       if (pixel === lastPixel && span.role !== Role.leader) continue;
       lastPixel = pixel;
@@ -53,7 +54,7 @@ function drawSpan(frame: Frame, row: Row, span: RoleSpan): void {
     context.fillStyle = alpha(color, palette.name === 'light' ? 0.36 : 0.62);
     context.fillRect(seen.x, y, width, height);
   }
-  // A change of role or term is a hard edge even when the hues of two terms are near.
+  // Draw an edge at each change of role or term, because two terms can have similar colours.
   context.fillStyle = color;
   context.fillRect(seen.x, y, 1.5, height);
 }
@@ -70,42 +71,42 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
     context.fillRect(seen.x, y, width, height);
     context.fillStyle = hatch(context, alpha(palette.muted, 0.7), 5, 1, frame.pixelRatio);
     context.fillRect(seen.x, y, width, height);
-    drawGapWords(frame, row, seen, t`paused`, palette.muted);
+    drawGapLabel(frame, row, seen, t`paused`, palette.muted);
     return;
   }
   context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.05 : 0.1);
   context.fillRect(seen.x, y, width, height);
   context.fillStyle = hatch(context, alpha(palette.fault, 0.4), 9, 1.2, frame.pixelRatio);
   context.fillRect(seen.x, y, width, height);
-  drawGapWords(frame, row, seen, t`down`, palette.faultText);
+  drawGapLabel(frame, row, seen, t`down`, palette.faultText);
   context.strokeStyle = palette.fault;
   context.lineWidth = 2.5;
   cross(context, Math.max(seen.x, 8), row.center, 6);
 }
 
-function drawGapWords(
+function drawGapLabel(
   frame: Frame,
   row: Row,
   seen: { readonly x: number; readonly width: number },
-  words: string,
+  label: string,
   color: string,
 ): void {
   const { context, palette } = frame;
   const start = Math.max(seen.x, 0) + 16;
   if (Math.min(frame.width, seen.x + seen.width) - start < 52) return;
-  const wordsFont = font(11, 600);
-  const width = textWidth(context, wordsFont, words);
-  context.font = wordsFont;
+  const labelFont = font(11, 600);
+  const width = textWidth(context, labelFont, label);
+  context.font = labelFont;
   context.fillStyle = palette.background;
   roundedRect(context, start - 4, row.center - 8, width + 8, 16, 4);
   context.fill();
   context.fillStyle = color;
   context.textAlign = 'left';
   context.textBaseline = 'middle';
-  context.fillText(words, start, row.center + 0.5);
+  context.fillText(label, start, row.center + 0.5);
 }
 
-/** The term's number at every change, and the word inside a leader's band. */
+/** Writes the term number at each term change, and the label inside a leader's band. */
 function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], first: number): void {
   const { context, palette } = frame;
   const slots = new LabelSlots();
@@ -117,7 +118,7 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
     if (span.startNs > frame.window.endNs) break;
     const changed = span.term !== term;
     term = span.term;
-    if (span.role === Role.leader) drawLeaderWords(frame, row, span);
+    if (span.role === Role.leader) drawLeaderLabel(frame, row, span);
     if ((!changed && i > first) || span.term === 0 || span.role === Role.leader) continue;
     const x = Math.max(2, xOf(frame, span.startNs) + 3);
     const text = String(span.term);
@@ -136,18 +137,18 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
   }
 }
 
-function drawLeaderWords(frame: Frame, row: Row, span: RoleSpan): void {
+function drawLeaderLabel(frame: Frame, row: Row, span: RoleSpan): void {
   const seen = stretch(frame, span.startNs, span.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
   const start = Math.max(0, seen.x) + 8;
   const room = Math.min(frame.width, seen.x + seen.width) - start - 6;
-  const wordsFont = font(11, 700);
+  const labelFont = font(11, 700);
   const long = t`leader \u00b7 term ${span.term}`;
-  const measure = (text: string): number => textWidth(context, wordsFont, text);
+  const measure = (text: string): number => textWidth(context, labelFont, text);
   const text = measure(long) <= room ? long : measure(String(span.term)) <= room ? String(span.term) : '';
   if (fitText(text, room, measure) === '' && text === '') return;
-  context.font = wordsFont;
+  context.font = labelFont;
   context.fillStyle = inkOn(termColor(palette, span.term));
   context.textAlign = 'left';
   context.textBaseline = 'middle';

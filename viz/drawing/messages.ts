@@ -1,12 +1,12 @@
 /**
- * How messages look. It depends on how many are in view (`detailFor` in frame.ts):
+ * Draws messages. The level of detail depends on how many are in view (see `detailFor` in frame.ts):
  *
- *     up to 150     labels     an arrow each, with a few words where there is room
- *     up to 400     arrows     an arrow each
- *     up to 4000    traces     lines added up in a layer of pixels, brighter where more of them run
- *     above         density    for each member how much it sent and received, by group
+ *     up to 150     labels     one arrow each, labelled where there is space
+ *     up to 400     arrows     one arrow each
+ *     up to 4000    traces     lines accumulated in a pixel buffer, stronger where they overlap
+ *     above         density    histograms of what each member sent and received, by group
  *
- * What they are: model/messages.ts.
+ * The data comes from model/messages.ts.
  */
 import { spanAt } from '../model/members.ts';
 import {
@@ -35,7 +35,7 @@ interface ArrowLine {
 
 const gap = 3;
 
-/** Where a message's line runs on the screen; null when one of its lanes is not shown. */
+/** Returns a message's line in screen coordinates, or null if either of its lanes is hidden. */
 export function arrowLine(frame: Frame, row: number): ArrowLine | null {
   const { messages } = frame.model;
   const from = frame.rows.byLane.get(messages.from[row] as number);
@@ -47,11 +47,11 @@ export function arrowLine(frame: Frame, row: number): ArrowLine | null {
   const x0 = xOf(frame, messages.sentNs[row] as number);
   const x1 = xOf(frame, visibleEndNs(messages, row));
   if (messages.outcomes[row] !== Outcome.dropped) return { x0, y0, x1, y1 };
-  // A lost message ends in mid-flight.
+  // A dropped message's arrow stops partway.
   return { x0, y0, x1: (x0 + x1) / 2 + (x1 - x0) / 8, y1: y0 + (y1 - y0) * 0.6 };
 }
 
-/** Arrows begin and end at the edge of the band, which is as thick as the member's role at that moment. */
+/** Returns the distance from a lane's centre to the edge of its band, where arrows start and end. */
 function clearance(frame: Frame, row: Row, atNs: number): number {
   if (!isMachine(row.lane)) return operationBarHeight(row) / 2;
   const life = frame.model.lives.get(row.lane.id);
@@ -59,7 +59,7 @@ function clearance(frame: Frame, row: Row, atNs: number): number {
   return span === undefined ? gap : bandHeight(span.role) / 2 + gap;
 }
 
-/** Arrows drawn one by one, with heads, dashes and crosses; labels where there is room. */
+/** Draws messages as individual arrows, with labels where there is space. */
 export function drawArrows(frame: Frame): void {
   const { context } = frame;
   context.lineCap = 'round';
@@ -74,7 +74,7 @@ export function drawArrows(frame: Frame): void {
   drawChips(frame, chips);
 }
 
-/** One arrow; `emphasis` above 1 makes it thicker, for the selected one. */
+/** Draws one arrow. An `emphasis` above 1 makes it thicker. */
 export function drawArrow(frame: Frame, row: number, line: ArrowLine, emphasis: number): void {
   const { context, palette, model } = frame;
   const { messages } = model;
@@ -122,7 +122,7 @@ function drawHead(context: Pen, line: ArrowLine, open: boolean, size: number, in
   context.stroke();
 }
 
-/** Short names beside the arrows, as many as find room without touching another. */
+/** Draws short labels next to the arrows, skipping those that would overlap. */
 function drawChips(frame: Frame, chips: readonly { readonly row: number; readonly line: ArrowLine }[]): void {
   const { context, palette, model } = frame;
   const lines = new Map<number, LabelSlots>();
@@ -153,7 +153,7 @@ function drawChips(frame: Frame, chips: readonly { readonly row: number; readonl
   }
 }
 
-/** The selected message stands out at any level of detail. */
+/** Highlights the selected message at every level of detail. */
 export function drawSelectedMessage(frame: Frame): void {
   const row = frame.selected < 0 ? -1 : (frame.model.messages.rowOfEvent[frame.selected] as number);
   if (row < 0) return;
@@ -168,7 +168,7 @@ export function drawSelectedMessage(frame: Frame): void {
   drawArrow(frame, row, line, 2.2);
 }
 
-/** Thousands of messages at once: lines added up in the pixel layer, brighter where more of them run. */
+/** Draws thousands of messages by accumulating their lines in a `PixelLayer`. */
 export function drawTraces(frame: Frame): void {
   if (frame.detail !== 'traces') return;
   const image = emptyImage(frame);
@@ -186,7 +186,7 @@ export function drawTraces(frame: Frame): void {
   putImage(frame, image);
 }
 
-/** What a line adds to its pixels, by group, and from how much on a pixel is opaque. */
+/** The weight that a line adds to its pixels, by group. A pixel is opaque from `opaqueAmount` on. */
 const amounts = groupNames.map((name) => (name === 'heartbeat' ? 7 : 20));
 const opaqueAmount = 60;
 const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
@@ -194,9 +194,12 @@ const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
 );
 
 /**
- * The pixel layer: a pixel has the mean colour of the lines that touch it, and an opacity that grows with the logarithm of their amount.
- * Where thousands of lines are in view they are steep, so a line is kept as the rows where it enters and leaves each column, and a row of
- * the picture is the one above it but for those. The cost follows the columns that lines cross, not their pixels.
+ * Accumulates lines into pixels. A pixel gets the weighted mean colour of the lines that touch it, and an
+ * opacity that grows with the logarithm of their total weight.
+ *
+ * When thousands of lines are in view, they are steep. So each line is stored as the rows where it enters and
+ * leaves each column, and each image row is derived from the row above. The cost is proportional to the
+ * columns crossed, not to the pixels covered.
  *
  *     row 0   . # .     enters column 1
  *     row 1   . # .
@@ -204,7 +207,7 @@ const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
  */
 export class PixelLayer {
   private readonly width: number;
-  /** By row: 16 column + 2 group, and 1 more where the line leaves. */
+  /** For each row, its edges, encoded as `16 * column + 2 * group`, plus 1 if the line leaves the column. */
   private readonly edges: number[][];
 
   constructor(width: number, height: number) {
@@ -212,7 +215,7 @@ export class PixelLayer {
     this.edges = Array.from({ length: height }, () => []);
   }
 
-  /** `x0` is at most `x1`: time goes to the right. */
+  /** Adds a line. Requires `x0 <= x1`. */
   line(x0: number, y0: number, x1: number, y1: number, group: number): void {
     const { edges } = this;
     const slope = (y1 - y0) / (x1 - x0);
@@ -228,7 +231,7 @@ export class PixelLayer {
     }
   }
 
-  /** Writes every pixel, as `packed` does. */
+  /** Writes every pixel, in the format of `packed`. */
   tone(pixels: Uint32Array, palette: Palette): void {
     const { width } = this;
     const colors = groupNames.map((_, group) => rgbOf(groupColor(palette, group)));
@@ -254,12 +257,14 @@ export class PixelLayer {
 }
 
 const columnWidth = 2;
-/** Drawn from the band outwards; the bulk comes last so that rare groups keep their place near the band. */
+/**
+ * Stacking order, from the band outwards. Frequent groups come last, so that rare ones stay next to the band.
+ */
 const stackOrder = [1, 2, 3, 4, 0, 5] as const;
 
 /**
- * Traffic where single messages can't be told apart: above a member's band what it sent, below what it received, stacked by
- * group, on a logarithmic scale shared by all lanes.
+ * Draws traffic histograms: sent messages above a member's band and received ones below. Bars are stacked by
+ * group, on a logarithmic scale that all lanes share.
  */
 export function drawDensity(frame: Frame): void {
   if (frame.detail !== 'density') return;
@@ -278,7 +283,7 @@ export function drawDensity(frame: Frame): void {
 interface Stack {
   readonly row: Row;
   readonly direction: 1 | -1;
-  /** For each place in `stackOrder`, by column: the messages of its group and of those before it. */
+  /** Cumulative message counts, indexed by position in `stackOrder` and then by column. */
   readonly sums: readonly Uint32Array[];
 }
 
@@ -294,21 +299,21 @@ function stackOf(frame: Frame, row: Row, direction: 1 | -1, indexes: LaneTraffic
   return { row, direction, sums };
 }
 
-/** Pixels, not paths: at full zoom a picture has tens of thousands of these bars. */
+/** Writes pixels directly, because a fully zoomed-out frame has too many bars to draw as paths. */
 function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Stack, most: number): void {
   const base = Math.round(row.center - frame.scrollY) + direction * 13;
   const scale = Math.max(6, row.height / 2 - 16) / Math.log1p(most);
   const pixels = new Uint32Array(image.data.buffer);
   const { width, height } = image;
   const totals = sums.at(-1) as Uint32Array;
-  // How many steps from the base lie inside the picture, so that pixels need no look of their own.
+  // The range of steps from the base that lie inside the image. This avoids a bounds check per pixel.
   const [first, last] = direction < 0 ? [base + 1 - height, base + 1] : [-base, height - base];
   const reached = new Int32Array(totals.length);
   const shares = new Float64Array(totals).map((total) => (Math.log1p(total) * scale) / total);
   stackOrder.forEach((group, place) => {
     const color = rgbOf(groupColor(frame.palette, group));
     const opacity = group === Group.heartbeat ? 128 : 199;
-    // The second pixel of a column is paler: that keeps single columns apart.
+    // A column's second pixel is paler, to separate adjacent columns.
     const [strong, pale] = [packed(...color, opacity), packed(...color, opacity * 0.6)];
     const [own, before] = [sums[place] as Uint32Array, sums[place - 1] ?? new Uint32Array(totals.length)];
     for (let column = 0, x = 0; column < own.length; column++, x += columnWidth) {
@@ -325,7 +330,7 @@ function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Sta
   });
 }
 
-/** RGBA, each up to 255, as one number, as it lies in memory on a machine that stores the lowest byte first (all that run browsers do). */
+/** Packs RGBA channels (0 to 255) into one number. Assumes a little-endian CPU. */
 function packed(red: number, green: number, blue: number, opacity: number): number {
   return (opacity << 24) | (blue << 16) | (green << 8) | red;
 }
@@ -333,7 +338,7 @@ function packed(red: number, green: number, blue: number, opacity: number): numb
 let canvas: HTMLCanvasElement | null = null;
 let image: ImageData | null = null;
 
-/** An empty picture of the lanes' visible size, one pixel per CSS pixel; kept from frame to frame. */
+/** Returns a cleared, reused image of the viewport's size in CSS pixels. */
 function emptyImage(frame: Frame): ImageData {
   const width = Math.ceil(frame.width);
   const height = Math.ceil(frame.height);
@@ -343,7 +348,7 @@ function emptyImage(frame: Frame): ImageData {
   return image;
 }
 
-/** Puts the picture over what is drawn so far. */
+/** Composites the image over what has been drawn so far. */
 function putImage(frame: Frame, picture: ImageData): void {
   canvas ??= document.createElement('canvas');
   if (canvas.width !== picture.width || canvas.height !== picture.height) {

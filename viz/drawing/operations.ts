@@ -1,6 +1,6 @@
 /**
- * How the lanes of clients look: operations as bars, the way of the selected one through the cluster, and ticks for notes. What they are:
- * model/operations.ts and model/notes.ts.
+ * Draws client lanes: operations as bars, the selected operation's path through the cluster, and ticks for
+ * notes. The data comes from model/operations.ts and model/notes.ts.
  */
 import { Group } from '../model/messages.ts';
 import type { PathStep } from '../model/operation_path.ts';
@@ -12,7 +12,7 @@ import { cross, fitText, roundedRect, textWidth } from './pen.ts';
 import { operationBarHeight, type Row } from './rows.ts';
 import { alpha, groupColor, inkOn } from './theme.ts';
 
-/** Clients' operations as bars, from their invocation to their return. */
+/** Draws each operation as a bar from its invocation to its return. */
 export function drawOperations(frame: Frame): void {
   for (const row of frame.rows.list) {
     if (row.lane.kind !== 'client') continue;
@@ -34,7 +34,7 @@ export function drawOperations(frame: Frame): void {
       const status = statuses[at] as number;
       const thin = (endNs[at] as number) - (startNs[at] as number) < 2 * frame.nsPerPixel;
       const pixel = Math.floor(xOf(frame, startNs[at] as number));
-      // Where bars are thinner than pixels they run together; unknown ones are kept.
+      // Merge adjacent successful operations that are under two pixels wide.
       if (thin && status === Status.ok) {
         if (pixel > runEnd + 1) {
           drawRun(frame, row, runStart, runEnd);
@@ -43,7 +43,7 @@ export function drawOperations(frame: Frame): void {
         runEnd = Math.max(pixel + 1, Math.ceil(xOf(frame, endNs[at] as number)));
         continue;
       }
-      // One mark a pixel, unless they are numbered.
+      // Draw one mark per pixel, unless operations are being numbered.
       if (thin && pixel === thinPixel && status === thinStatus && frame.operation < 0) continue;
       if (thin) {
         thinPixel = pixel;
@@ -79,15 +79,15 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
   } else {
     const failed = operation.status === Status.fail;
     context.fillStyle = failed ? alpha(color, 0.16) : isWrite(operation) ? color : alpha(color, 0.55);
-    // Nobody sees the corners of a thin bar, and they are most of its cost.
+    // Rounded corners are expensive, and invisible on a thin bar.
     if (width < thinWidth) context.fillRect(seen.x, y, width, height);
     else {
       roundedRect(context, seen.x, y, width, height, 3);
       context.fill();
     }
   }
-  if (width > 26) drawOperationWords(frame, operation, row, seen.x, width);
-  drawPlace(frame, operation, y, height);
+  if (width > 26) drawOperationLabel(frame, operation, row, seen.x, width);
+  drawLinearizationPoint(frame, operation, y, height);
 }
 
 function drawIllegal(frame: Frame, x: number, y: number, width: number, height: number): void {
@@ -114,7 +114,7 @@ interface Box {
   readonly height: number;
 }
 
-/** Open to the right: nobody knows when, or whether, it takes effect. */
+/** Draws a bar that is open on the right: the operation may take effect at any later time, or never. */
 function drawUnknown(frame: Frame, { x, y, width, height }: Box, tail: number): void {
   const { context, palette } = frame;
   const color = groupColor(palette, Group.client);
@@ -141,7 +141,7 @@ function drawUnknown(frame: Frame, { x, y, width, height }: Box, tail: number): 
   context.setLineDash([]);
 }
 
-/** The same dashes as boxes: there are hundreds where a bar is that thin, and stroking dashes is slow. */
+/** Draws the dashes as rectangles, because stroking hundreds of dashed lines is slow. */
 function drawThinUnknown({ context, palette }: Frame, { x, y, width, height }: Box, tail: number): void {
   context.fillStyle = groupColor(palette, Group.client);
   const dash = Math.min(4, width);
@@ -154,24 +154,24 @@ function drawThinUnknown({ context, palette }: Frame, { x, y, width, height }: B
     context.fillRect(x + width + along, y + height / 2 - 0.7, Math.min(4, tail - along), 1.4);
 }
 
-function drawOperationWords(frame: Frame, operation: Operation, row: Row, barX: number, width: number): void {
+function drawOperationLabel(frame: Frame, operation: Operation, row: Row, barX: number, width: number): void {
   const { context, palette } = frame;
   const { center } = row;
-  const { x, room } = wordsRoom(frame, operation, barX, width);
-  const wordsFont = font(10.5, 500);
-  const measure = (text: string): number => textWidth(context, wordsFont, text);
+  const { x, room } = labelSpace(frame, operation, barX, width);
+  const labelFont = font(10.5, 500);
+  const measure = (text: string): number => textWidth(context, labelFont, text);
   const whole =
     operation.status === Status.ok && operation.result !== 'done'
-      ? `${operation.words} ${operation.result}`
-      : operation.words;
+      ? `${operation.label} ${operation.result}`
+      : operation.label;
   const text = fitText(whole, room, measure);
   if (text === '') return;
   if (operation.status === Status.unknown && operationBarHeight(row) < 18) {
-    // Its dashes would strike the words out.
+    // Clear the background, or the dashed outline would cross the label.
     context.fillStyle = palette.background;
     context.fillRect(x - 2, center - 6, measure(text) + 4, 13);
   }
-  context.font = wordsFont;
+  context.font = labelFont;
   const solid = operation.status === Status.ok && operation.illegal === null && isWrite(operation);
   context.fillStyle = solid ? inkOn(groupColor(palette, Group.client)) : palette.ink;
   context.textAlign = 'left';
@@ -179,8 +179,8 @@ function drawOperationWords(frame: Frame, operation: Operation, row: Row, barX: 
   context.fillText(text, x, center + 0.5);
 }
 
-/** Where the words go: the longer part of the bar beside the mark of its place. */
-function wordsRoom(
+/** Returns the space for a bar's label: the longer side of its linearization point. */
+function labelSpace(
   frame: Frame,
   operation: Operation,
   barX: number,
@@ -194,8 +194,8 @@ function wordsRoom(
   return { x: place + 6, room: end - place - 6 };
 }
 
-/** A line where the checker's order places the operation, numbered for the key one is looking at. */
-function drawPlace(frame: Frame, operation: Operation, y: number, height: number): void {
+/** Marks the operation's linearization point, and numbers it if its key is the focused one. */
+function drawLinearizationPoint(frame: Frame, operation: Operation, y: number, height: number): void {
   if (operation.placeNs < 0) return;
   const { context, palette, model } = frame;
   const focus = frame.operation < 0 ? undefined : model.operations.byId(frame.operation);
@@ -224,7 +224,7 @@ function drawPlace(frame: Frame, operation: Operation, y: number, height: number
   context.fillText(text, x, y - 2);
 }
 
-/** What a member did, by the mark's shape; the words are in the inspector. */
+/** The marker for each step of an operation's path. The inspector describes the steps. */
 const shapes: Readonly<Record<PathStep, 'square' | 'dot' | 'diamond' | 'ring'>> = {
   request: 'ring',
   proposal: 'ring',
@@ -233,12 +233,12 @@ const shapes: Readonly<Record<PathStep, 'square' | 'dot' | 'diamond' | 'ring'>> 
   fsync: 'dot',
   commit: 'diamond',
   apply: 'diamond',
-  answer: 'ring',
+  response: 'ring',
 };
 
 const size = 5;
 
-/** The selected operation's way through the cluster: its messages thick, and a mark where a member did something for it. */
+/** Highlights the selected operation's path: thick arrows for its messages and a marker for each step. */
 export function drawOperationPath(frame: Frame): void {
   const { path, context, palette, model } = frame;
   if (path === null) return;
@@ -287,7 +287,10 @@ function drawShape(
 
 const noteColumnWidth = 2;
 
-/** Ticks on a client's lane where it noted something: all that is seen of one that uses no API that is judged by operations. */
+/**
+ * Draws a tick for each note or log line. For a client that records no operations, these are all that its
+ * lane shows.
+ */
 export function drawClientNotes(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;
   for (const row of rows.list) {
@@ -303,13 +306,13 @@ export function drawClientNotes(frame: Frame): void {
   }
 }
 
-/** The words of each line that has room before the next one, and before the process stops. */
+/** Writes a machine's log lines, each truncated at the next line or where the process stops. */
 function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void {
   const { context, model, palette, width, window } = frame;
-  const wordsFont = font(10.5, 400);
+  const labelFont = font(10.5, 400);
   const gaps = model.lives.get(row.lane.id)?.gaps ?? [];
   Object.assign(context, {
-    font: wordsFont,
+    font: labelFont,
     fillStyle: palette.ink,
     textAlign: 'left',
     textBaseline: 'middle',
@@ -322,7 +325,7 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
     const [line = ''] = model.trace.text(refs[at] as number, 1).split('\n');
     context.fillText(
       fitText(line, Math.min(width, xOf(frame, endNs)) - x - 4, (text) =>
-        textWidth(context, wordsFont, text),
+        textWidth(context, labelFont, text),
       ),
       x,
       noteY(row) + 0.5,

@@ -1,5 +1,5 @@
-/** What the layers draw with: a canvas' context, or something that writes down the same as SVG; hatches, crosses, and texts that fit. */
-/** The part of a canvas' context that the layers use, so that a picture can be drawn into something else, too (panels/svg_picture.ts). */
+/** The drawing interface that layers use, and helpers for hatching, crosses and labels. */
+/** The subset of the canvas API that layers use. panels/svg_picture.ts implements it for SVG export. */
 export type Pen = Pick<
   CanvasRenderingContext2D,
   | 'fillStyle'
@@ -29,13 +29,13 @@ export type Pen = Pick<
 > & {
   drawImage(image: HTMLCanvasElement, x: number, y: number): void;
   createPattern(image: HTMLCanvasElement, repetition: string): CanvasPattern | null;
-  /** Diagonal lines as a fill of its own kind, where a pattern of pixels will not do. */
+  /** Returns a vector hatch fill. Implemented by pens that cannot use bitmap patterns. */
   hatch?(color: string, spacing: number, lineWidth: number): string;
 };
 
 const tiles = new Map<string, CanvasPattern>();
 
-/** A pattern of diagonal lines; made once per colour and spacing. */
+/** Returns a cached pattern of diagonal lines. */
 export function hatch(
   context: Pen,
   color: string,
@@ -68,7 +68,7 @@ export function hatch(
   return pattern;
 }
 
-/** A small cross, centred. */
+/** Strokes a small cross centred on (x, y). */
 export function cross(context: Pen, x: number, y: number, radius: number): void {
   context.beginPath();
   addCross(context, x, y, radius);
@@ -94,12 +94,14 @@ export function roundedRect(
   context.roundRect(x, y, width, height, Math.min(radius, width / 2, height / 2));
 }
 
-/** Of one pen, by font and text. Labels are the same from frame to frame, and measuring one costs more than drawing a bar. */
+/**
+ * Cached text widths, by pen, font and string. Labels repeat across frames, and measuring them is expensive.
+ */
 const known = new WeakMap<Pen, Map<string, Map<string, number>>>();
-/** So many texts of a font are kept; then it begins anew. */
+/** A font's cache is cleared when it reaches this many entries. */
 const textsMax = 4000;
 
-/** How wide a text is in a font. The pen's own font is not to be relied on afterwards. */
+/** Measures a string in a font. May change `pen.font`. */
 export function textWidth(pen: Pen, fontName: string, text: string): number {
   let fonts = known.get(pen);
   if (fonts === undefined) {
@@ -121,11 +123,11 @@ export function textWidth(pen: Pen, fontName: string, text: string): number {
   return width;
 }
 
-/** Keeps labels of one line from overlapping: a label is drawn only if its stretch is still free. */
+/** Tracks the occupied ranges of one line, to keep labels from overlapping. */
 export class LabelSlots {
   private readonly taken: { readonly start: number; readonly end: number }[] = [];
 
-  /** Takes [start, start + width] if it is free and says whether it was. */
+  /** Reserves [start, start + width] if it is free. Returns whether it was. */
   take(start: number, width: number, gap = 6): boolean {
     const end = start + width + gap;
     if (this.taken.some((slot) => start < slot.end && end > slot.start)) return false;
@@ -134,7 +136,7 @@ export class LabelSlots {
   }
 }
 
-/** Cuts a text so that it fits `width`, with an ellipsis; '' when not even four characters would fit. */
+/** Truncates a string with an ellipsis to fit `width`. Returns '' if fewer than four characters fit. */
 export function fitText(text: string, width: number, measure: (text: string) => number): string {
   if (measure(text) <= width) return text;
   let low = 0;

@@ -1,7 +1,7 @@
-/** What the pointer does on the lanes: zooming and moving, finding what lies below it, saying it, selecting it. */
+/** Pointer input on the timeline: zoom, pan, hit testing, tooltips and selection. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
-import { momentText } from '../../sim/base/moment_text.ts';
-import { eventSentence, laneName, operationSentence, spanSentence } from '../model/event_words.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import { describeTraceEvent, laneName, describeOperationById, describeSpan } from '../model/describe_event.ts';
 import type { Flag } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
@@ -18,7 +18,7 @@ import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** Wheel and drag to zoom and pan, hover for words, click to select. */
+/** Wheel zooms, drag pans, hover shows a tooltip and click selects. */
 export function attachPointer(timeline: Timeline, session: Session, tooltip: Tooltip): void {
   const { overlay } = timeline;
   attachZoom(timeline, session);
@@ -35,7 +35,7 @@ export function attachPointer(timeline: Timeline, session: Session, tooltip: Too
     overlay.style.cursor = picked === null ? '' : 'pointer';
     if (picked === null) tooltip.hide();
     else
-      tooltip.show(pickedWords(session, picked), pickedTime(session, picked), event.clientX, event.clientY);
+      tooltip.show(describeHit(session, picked), formatHitTime(session, picked), event.clientX, event.clientY);
   });
   overlay.addEventListener('pointerleave', () => {
     session.pointAt(-1);
@@ -55,22 +55,25 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
   return { x: event.clientX - box.left, y: event.clientY - box.top };
 }
 
-function pickedWords(session: Session, picked: Picked): string {
+function describeHit(session: Session, picked: HitTarget): string {
   const { model } = session;
-  if (picked.kind === 'operation') return operationSentence(model, picked.operation.id);
+  if (picked.kind === 'operation') return describeOperationById(model, picked.operation.id);
   if (picked.kind === 'flag')
-    return translatedMessage(picked.flag.description) || translated(picked.flag.words);
+    return translatedMessage(picked.flag.description) || translated(picked.flag.label);
   if (picked.kind === 'span')
-    return spanSentence(model, picked.lane, picked.atNs, laneName(model, picked.lane));
-  return eventSentence(model, picked.event);
+    return describeSpan(model, picked.lane, picked.atNs, laneName(model, picked.lane));
+  return describeTraceEvent(model, picked.event);
 }
 
-function pickedTime(session: Session, picked: Picked): string {
+function formatHitTime(session: Session, picked: HitTarget): string {
   const atNs = picked.kind === 'span' ? picked.atNs : (session.model.trace.timesNs[picked.event] as number);
-  return momentText(Math.round(atNs));
+  return formatVirtualTime(Math.round(atNs));
 }
 
-/** D3's zoom drives the window; changes from elsewhere (brush, keys) are written back into its transform. */
+/**
+ * Lets d3-zoom drive the time window. Changes from the overview or keyboard are written back to its
+ * transform.
+ */
 function attachZoom(timeline: Timeline, session: Session): void {
   const { overlay } = timeline;
   const root = select(overlay);
@@ -128,8 +131,8 @@ function isPanWheel(event: Event): boolean {
   return event instanceof WheelEvent && (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY));
 }
 
-/** What lies under the pointer, the most specific first. `event` is what a click selects. */
-export type Picked =
+/** The result of a hit test. `event` is the event that a click selects. */
+export type HitTarget =
   | { readonly kind: 'message'; readonly event: number; readonly row: number }
   | { readonly kind: 'operation'; readonly event: number; readonly operation: Operation }
   | { readonly kind: 'flag'; readonly event: number; readonly flag: Flag }
@@ -138,8 +141,8 @@ export type Picked =
 
 const reachPixels = 6;
 
-/** `x` and `y` from the corner of the lanes' visible area. */
-export function pick(frame: Frame, x: number, y: number): Picked | null {
+/** `x` and `y` are relative to the top left corner of the lanes' viewport. */
+export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const laneY = y + frame.scrollY;
   const row = frame.rows.list.find(
     (candidate) => laneY >= candidate.y && laneY < candidate.y + candidate.height,
@@ -160,13 +163,13 @@ export function pick(frame: Frame, x: number, y: number): Picked | null {
   return pickRare(frame, row, x, laneY) ?? pickSpan(frame, row, atNs, laneY);
 }
 
-function pickFlag(frame: Frame, x: number): Picked | null {
+function pickFlag(frame: Frame, x: number): HitTarget | null {
   const { flags } = frame.model;
   let best: Flag | null = null;
   let bestDistance = 60;
   for (const flag of flags) {
     const distance = x - Math.max(0, xOf(frame, flag.atNs));
-    // A flag's words stand to the right of its pole.
+    // A flag's label is to the right of its pole, so prefer that side.
     const measured = distance < 0 ? -distance * 6 : distance;
     if (measured < bestDistance) {
       best = flag;
@@ -176,7 +179,7 @@ function pickFlag(frame: Frame, x: number): Picked | null {
   return best === null ? null : { kind: 'flag', event: best.event, flag: best };
 }
 
-function pickOperation(frame: Frame, row: Row, x: number, laneY: number): Picked | null {
+function pickOperation(frame: Frame, row: Row, x: number, laneY: number): HitTarget | null {
   if (Math.abs(laneY - row.center) > operationBarHeight(row) / 2 + 3) return null;
   const table = frame.model.operations;
   const rows = row.track?.rows ?? table.rowsOf(row.lane.id);
@@ -194,9 +197,9 @@ function pickOperation(frame: Frame, row: Row, x: number, laneY: number): Picked
   return { kind: 'operation', event: operation.invokeEvent, operation };
 }
 
-function pickMessage(frame: Frame, x: number, laneY: number): Picked | null {
+function pickMessage(frame: Frame, x: number, laneY: number): HitTarget | null {
   const { messages } = frame.model;
-  // In the density picture no single message is drawn, so none can be picked.
+  // The density view draws no individual messages.
   if (frame.detail === 'density') return null;
   const reachNs = 40 * frame.nsPerPixel;
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
@@ -232,7 +235,7 @@ function distanceTo(
   return Math.hypot(x - line.x0 - share * dx, y - line.y0 - share * dy);
 }
 
-function pickRare(frame: Frame, row: Row, x: number, laneY: number): Picked | null {
+function pickRare(frame: Frame, row: Row, x: number, laneY: number): HitTarget | null {
   const edge = Math.min(laneY - row.y, row.y + row.height - laneY);
   if (edge > 12) return null;
   const rare = frame.model.rare.get(row.lane.id);
@@ -244,7 +247,7 @@ function pickRare(frame: Frame, row: Row, x: number, laneY: number): Picked | nu
   return null;
 }
 
-function pickNear(frame: Frame, index: TimeIndex | undefined, x: number): Picked | null {
+function pickNear(frame: Frame, index: TimeIndex | undefined, x: number): HitTarget | null {
   if (index === undefined) return null;
   const reachNs = 5 * frame.nsPerPixel;
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
@@ -253,7 +256,7 @@ function pickNear(frame: Frame, index: TimeIndex | undefined, x: number): Picked
   return { kind: 'event', event: index.refs[at] as number };
 }
 
-function pickSpan(frame: Frame, row: Row, atNs: number, laneY: number): Picked | null {
+function pickSpan(frame: Frame, row: Row, atNs: number, laneY: number): HitTarget | null {
   if (Math.abs(laneY - row.center) > 16) return null;
   const life = frame.model.lives.get(row.lane.id);
   if (life === undefined) return null;
@@ -262,7 +265,7 @@ function pickSpan(frame: Frame, row: Row, atNs: number, laneY: number): Picked |
   return span === undefined ? null : { kind: 'span', event: span.event, lane: row.lane.id, atNs };
 }
 
-/** One tooltip for the page, kept inside the window. */
+/** The viewer's single tooltip. It stays inside the browser window. */
 export class Tooltip {
   readonly element = h('div', { class: 'tooltip', role: 'tooltip', hidden: true });
 

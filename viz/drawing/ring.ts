@@ -1,15 +1,19 @@
 /**
- * One moment of a run as a picture: machines in a ring with their messages on the way, clients below, and the logs beside them.
+ * Draws one instant of a run: machines in a ring with messages in flight, clients below, and Raft logs
+ * alongside.
  *
- *     the arc around a follower   how long it has heard no leader: full when it stands for election, and after two seconds at the latest
- *     a slot of a log             dashed: only written; solid: on the disk; filled: committed. Its colour and number are its term
+ * - The arc around a follower shows the time since it last received a message from a leader. It is full when
+ *   the follower starts an election, or after two seconds.
+ * - A log slot is dashed when written, solid when durable and filled when committed. Its colour and number
+ *   show the entry's term.
  *
- * For beginners it is `Plain`: no logs, each machine with its copy of the one key, and only the words that they have been told.
+ * With a `BeginnerLevel`, the logs are hidden, each machine shows its copy of the single key, and labels use
+ * only the terms taught so far.
  *
- * It has no memory: any moment can be drawn after any other. Who moves through time: panels/stage.ts.
+ * Drawing is stateless, so instants can be drawn in any order. panels/stage.ts animates it.
  */
 import { range, select, type Selection } from 'd3';
-import { durationText } from '../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { raftLogAt } from '../model/disk.ts';
@@ -25,7 +29,7 @@ import {
 } from '../model/messages.ts';
 import { firstEndingAfter, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, translated } from '../model/text.ts';
+import { translatable, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { alpha, groupColor, inkOn, type Palette, termColor } from './theme.ts';
 import { isEtcdMember } from '../model/lanes.ts';
@@ -38,32 +42,38 @@ interface Point {
 type Attributes = Readonly<Record<string, string | number>>;
 type Root = Selection<SVGSVGElement, unknown, null, undefined>;
 
-/** More machines are drawn without their links, logs and words. */
+/** Larger clusters are drawn without links, logs or labels. */
 const detailedMax = 9;
 const clientsShown = 6;
 const slots = 8;
-/** No log is read further back for a picture. */
+/** The most uncommitted entries to scan back through for the commit index. */
 const waitingMax = 32;
 const silenceNsMax = 2e9;
 
-/** What a beginner knows of so far; each has those before it. At a first `glance` there is all that `leaders` shows, and none of its words. */
-export type Plain = 'glance' | 'copies' | 'leaders' | 'terms';
+/**
+ * The concepts that a beginner has been taught. Each level includes the earlier ones, except that `glance`
+ * draws what `leaders` does with everyday words.
+ */
+export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
 
-/** Who knows nothing of leaders is not shown how they are elected and how they stay. */
-export function isShown(group: number | undefined, plain: Plain | null): boolean {
+/** Whether to draw a message group. Votes and heartbeats are hidden until leaders have been introduced. */
+export function isShown(group: number | undefined, plain: BeginnerLevel | null): boolean {
   return plain !== 'copies' || (group !== Group.vote && group !== Group.heartbeat);
 }
 
 const returnRevision = argument('return', 'revision');
 
-/** "x = 1": the last put that a member has applied right after an event, of those that were answered; '' for none. */
+/**
+ * Returns the last successful put that a member had applied after `event`, such as "x = 1", or '' if there is
+ * none.
+ */
 export function copyAt(
   { trace, lives, progress, operations }: RunModel,
   lane: number,
   event: number,
 ): string {
   const applies = progress.get(lane)?.applies.filter((each) => each <= event) ?? [];
-  // A member that starts again may apply once more what its store has already.
+  // A restarted member may reapply entries that its store already has, so take the highest revision.
   const revision = Math.max(
     ...Array.from(
       applies,
@@ -71,74 +81,77 @@ export function copyAt(
     ),
   );
   for (let row = operations.length - 1; row >= 0; row--) {
-    const { words, status, returnEvent } = operations.at(row);
+    const { label: caption, status, returnEvent } = operations.at(row);
     if (
-      words.startsWith('put ') &&
+      caption.startsWith('put ') &&
       status === Status.ok &&
       trace.arg(returnEvent, returnRevision) <= revision
     )
-      return words.slice('put '.length);
+      return caption.slice('put '.length);
   }
   return '';
 }
 
-/** What a client asks, for a beginner. */
-export function plainCall({ words }: Operation): string {
-  return words.replace(/^range (.*), serializable$/, 'get $1, quickly');
+/** Describes a request for beginners. */
+export function plainCall({ label: caption }: Operation): string {
+  return caption.replace(/^range (.*), serializable$/, 'get $1, quickly');
 }
 
-/** Other systems' calls are JSON: `{"op": "get", "path": "/x", "seen": 0}` is "get /x", `["set", "x", "1"]` is "set x 1". */
-export function shortCall(words: string): string {
-  if (!/^[[{]/.test(words)) return words;
-  const op = /"op": ("[^"]*")/.exec(words)?.[1];
-  const texts = [...words.matchAll(/("[^"]*")(:?)/g)].filter(
+/**
+ * Shortens a JSON request: `{"op": "get", "path": "/x", "seen": 0}` becomes "get /x", and `["set", "x", "1"]`
+ * becomes "set x 1".
+ */
+export function shortCall(caption: string): string {
+  if (!/^[[{]/.test(caption)) return caption;
+  const op = /"op": ("[^"]*")/.exec(caption)?.[1];
+  const texts = [...caption.matchAll(/("[^"]*")(:?)/g)].filter(
     ([, text, colon]) => colon === '' && text !== op,
   );
-  return [op ?? '', ...texts.map(([text]) => text)].join(' ').replaceAll('"', '').trim() || words;
+  return [op ?? '', ...texts.map(([text]) => text)].join(' ').replaceAll('"', '').trim() || caption;
 }
 
-/** What it has heard. */
-export function plainAnswer({ status, words, result }: Operation): string {
-  if (status !== Status.ok) return later('no answer');
-  return words.startsWith('get ') ? `${words.slice('get '.length)} ${result}` : result;
+/** Describes a response for beginners. */
+export function plainResponse({ status, label: caption, result }: Operation): string {
+  if (status !== Status.ok) return translatable('no answer');
+  return caption.startsWith('get ') ? `${caption.slice('get '.length)} ${result}` : result;
 }
 
 interface RingView {
   readonly palette: Palette;
-  /** The logs lie below the ring. */
+  /** Whether the logs go below the ring instead of next to it. */
   readonly isUpright: boolean;
-  readonly plain: Plain | null;
-  /** False where there is no room for them. */
+  readonly plain: BeginnerLevel | null;
+  /** Whether to draw the logs. Default: true. */
   readonly hasLogs?: boolean;
   /** See `phoneShape`. */
   readonly phone?: number | undefined;
 }
 
-// --- where things stand, in the units of the picture
+// --- Layout, in viewBox units
 
-interface Cast {
+interface RingContents {
   readonly machines: number;
   readonly logs: number;
   readonly isPlain: boolean;
 }
 
-interface Plan {
+interface RingLayout {
   readonly viewBox: string;
-  /** Of the ring and its clients. */
+  /** The width of the ring and its clients. */
   readonly width: number;
   readonly middleY: number;
-  /** From the middle to the machines. */
+  /** The ring's horizontal and vertical radius. */
   readonly reach: Point;
   readonly radius: number;
   readonly clientsY: number;
   readonly logs: { readonly at: Point; readonly pitch: Point } | null;
-  /** Where the marks are explained; null if there is no room. */
+  /** The legend's position, or null if it does not fit. */
   readonly legend: Point | null;
-  /** No type is smaller. */
+  /** The minimum font size. */
   readonly typeMin: number;
 }
 
-function screenPlan({ machines, logs, isPlain }: Cast, isUpright: boolean): Plan {
+function screenPlan({ machines, logs, isPlain }: RingContents, isUpright: boolean): RingLayout {
   const size = logs === 0 ? [640, 680] : isUpright ? [640, 790 + 56 * logs] : [1210, 680];
   const hasLegend = !isUpright && logs > 0 && logs <= 7;
   const at = isUpright ? { x: 130, y: 730 } : { x: 740, y: (hasLegend ? 250 : 320) - 28 * logs };
@@ -155,17 +168,20 @@ function screenPlan({ machines, logs, isPlain }: Cast, isUpright: boolean): Plan
   };
 }
 
-/** On a phone the picture's height over its width; undefined on any other screen. */
+/** Returns the element's height divided by its width on a phone, and undefined on larger screens. */
 export function phoneShape({ clientWidth, clientHeight }: Element): number | undefined {
   return innerWidth < 600 && clientWidth > 0 ? clientHeight / clientWidth : undefined;
 }
 
-/** The screen's picture would have type of 5 to 8 pixels. Here type and machines are larger, and the ring is as flat as the room demands. */
-function phonePlan({ machines, logs, isPlain }: Cast, shape: number): Plan {
+/**
+ * The phone layout. It enlarges text, which would otherwise be 5 to 8 pixels high, and flattens the ring to
+ * fit.
+ */
+function phonePlan({ machines, logs, isPlain }: RingContents, shape: number): RingLayout {
   const [width, pitch] = [760, { x: 80, y: 38 }];
   const radius = Math.min(isPlain ? 94 : 70, 540 / machines + 2);
   const [margin, below] = [radius + 16, 90 + (logs === 0 ? 0 : 70 + pitch.y * logs)];
-  // An odd number of machines has none at the very bottom.
+  // With an odd number of machines, none is at the very bottom of the ring.
   const reaches = 1 + (machines % 2 === 0 ? 1 : Math.cos(Math.PI / Math.max(3, machines)));
   const fitting = (width * shape - below - 2 * margin) / reaches;
   const reach = {
@@ -186,11 +202,14 @@ function phonePlan({ machines, logs, isPlain }: Cast, shape: number): Plan {
   };
 }
 
-/** Only what differs is written: a browser lays all below an element out anew, even for the value that it had. `words` is its text. */
+/**
+ * Sets only the attributes that changed, because any write triggers a relayout. The key `content` sets the
+ * element's text.
+ */
 function assign(element: Element, attributes: Attributes): void {
   for (const key in attributes) {
     const value = String(attributes[key]);
-    if (key !== 'words') {
+    if (key !== 'content') {
       if (element.getAttribute(key) !== value) element.setAttribute(key, value);
     } else if (element.textContent !== value) element.textContent = value;
   }
@@ -200,14 +219,14 @@ export class Ring {
   private readonly root: Root;
   private readonly model: RunModel;
   private readonly palette: Palette;
-  private readonly plain: Plain | null;
+  private readonly plain: BeginnerLevel | null;
   private readonly atNs: number;
   private readonly places = new Map<number, Point>();
   private readonly machines: readonly Lane[];
   private readonly clients: readonly Lane[];
-  /** Of few enough members that their logs and timers can be seen. */
+  /** Whether the run has etcd members, and few enough to draw their logs and timers. */
   private readonly isRaft: boolean;
-  private readonly plan: Plan;
+  private readonly plan: RingLayout;
   private readonly texts: Attributes[] = [];
 
   constructor(
@@ -243,7 +262,7 @@ export class Ring {
     );
   }
 
-  /** All that it looks like is in attributes, so that it can be saved as it is. */
+  /** Draws the ring. All styling is in attributes, so the SVG can be exported as it is. */
   draw(): void {
     this.drawLinks();
     this.drawMessages();
@@ -251,10 +270,10 @@ export class Ring {
     this.drawClients();
     this.drawLogs();
     this.drawLegend();
-    this.layer('words', 'text', this.texts);
+    this.layer('labels', 'text', this.texts);
   }
 
-  /** Layers lie in the order of their first drawing. */
+  /** Updates one SVG group. Groups are stacked in the order in which they are first drawn. */
   private layer(name: string, tag: string, shapes: readonly Attributes[]): void {
     const group = this.root
       .selectAll(`g.ring-${name}`)
@@ -262,7 +281,7 @@ export class Ring {
       .join((enter) => enter.append('g').attr('class', `ring-${name}`));
     group
       .selectAll<SVGElement, Attributes>(tag)
-      // A text keeps its element while others come and go: laying one out is dear.
+      // Key text elements by position so that they are reused: text layout is expensive.
       .data(shapes, ({ x, y }, at) => (tag === 'text' ? `${x} ${y}` : at))
       .join<SVGElement>(tag)
       .each(function (shape) {
@@ -271,15 +290,14 @@ export class Ring {
   }
 
   private write(
-    words: string,
+    caption: string,
     x: number,
     y: number,
     size: number,
     fill = this.palette.ink,
     weight = 500,
   ): void {
-    this.texts.push({
-      words,
+    this.texts.push({ content: caption,
       x,
       y,
       dy: '0.35em',
@@ -308,7 +326,7 @@ export class Ring {
         ];
         const delayNs = this.delayOf(one.id, two.id);
         if (delayNs > 0)
-          this.write(durationText(delayNs), (from.x + to.x) / 2, (from.y + to.y) / 2 + 22, 18, palette.muted);
+          this.write(formatShortDuration(delayNs), (from.x + to.x) / 2, (from.y + to.y) / 2 + 22, 18, palette.muted);
         return {
           'data-link': `${one.id} ${two.id}`,
           'stroke-width': delayNs > 0 ? 10 : 3,
@@ -322,7 +340,7 @@ export class Ring {
       }),
     );
     this.layer('links', 'line', links);
-    // A line is too thin for a finger.
+    // Add wide invisible hit targets, because a line is too thin to touch.
     const grips = links.map((link) => ({
       ...link,
       stroke: alpha(palette.background, 0),
@@ -332,7 +350,7 @@ export class Ring {
     this.layer('grips', 'line', this.plain === null ? grips : []);
   }
 
-  /** What a link was given as its own least delay; 0 for none. */
+  /** Returns the minimum delay injected on a link, or 0. */
   private delayOf(from: number, to: number): number {
     const last = this.model.info.faultSchedule.findLast(
       (each) =>
@@ -354,7 +372,7 @@ export class Ring {
         (messages.outcomes[row] !== Outcome.delivered || atNs < visibleEndNs(messages, row)),
     );
     const named: Point[] = [];
-    // A film rests where something was just sent: that must be seen whole.
+    // Start messages outside the sender's circle, so that they are visible when playback stops at a send.
     const clearOf = ({ y }: Point): number =>
       y >= this.plan.clientsY ? 38 : radius + Math.min(radius / 3, 14);
     const dots = rows.map((row) => {
@@ -369,7 +387,7 @@ export class Ring {
       const [dx, dy] = [to.x - from.x, to.y - from.y];
       const length = Math.hypot(dx, dy) || 1;
       const [start, end] = [clearOf(from), clearOf(to)];
-      // Each direction keeps to its own side, and what is lost fades half way.
+      // Each direction uses its own side of the link. A dropped message fades out partway.
       const [along, aside] = [
         (start + (length - start - end) * share * (outcome === Outcome.dropped ? 0.6 : 1)) / length,
         12 / length,
@@ -377,12 +395,12 @@ export class Ring {
       const [cx, cy] = [from.x + dx * along - dy * aside, from.y + dy * along + dx * aside];
       const { group, response } = typeOf(messages.types[row] as number, messages.ownTypes);
       const stroke = outcome === Outcome.dropped ? palette.fault : groupColor(palette, group);
-      const hasWords =
+      const hasLabel =
         this.plain === null
           ? group !== Group.heartbeat && group !== Group.client
           : group === Group.vote && this.plain !== 'glance';
       const isFree = named.every(({ x, y }) => Math.abs(x - cx) > 90 || Math.abs(y - cy) > 24);
-      if (hasWords && isFree && rows.length <= 12 && share > 0.15 && share < 0.85) {
+      if (hasLabel && isFree && rows.length <= 12 && share > 0.15 && share < 0.85) {
         named.push({ x: cx, y: cy });
         this.write(messageChip(trace, messages, row).replace(/(?<=[?\uff1f]).*/, ''), cx, cy - 24, 18);
       }
@@ -399,14 +417,14 @@ export class Ring {
     this.layer('messages', 'circle', dots);
   }
 
-  /** What a machine is now, and the term that it is in: 0 for none, or none that is shown. */
+  /** Returns a machine's current state and term. The term is 0 if it has none or terms are hidden. */
   private stateOf(lane: Lane): { state: string; term: number; sinceNs: number } {
     const { model, atNs, plain } = this;
     const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
       startNs <= atNs && atNs <= endNs;
     const life = model.lives.get(lane.id);
     const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
-    // In a system without leaders, such as gossip, nobody follows.
+    // A leaderless system, such as gossip, has no followers.
     const hasRoles =
       isEtcdMember(lane) ||
       model.machines.some(
@@ -462,25 +480,25 @@ export class Ring {
     this.layer('machines', 'circle', discs);
   }
 
-  /** Writes into a machine's circle, and returns the same for who does not see it. */
+  /** Writes the text inside a machine's circle, and returns it as an accessible label. */
   private label({ id, name }: Lane, state: string, term: number, ink: string): string {
     const { model, plain, atNs } = this;
     const [{ x, y }, { radius }] = [this.placeOf(id), this.plan];
-    // What is written grows with its circle.
+    // The text scales with the circle.
     const zoom = Math.max(1, radius / (plain === null ? 54 : 72));
     const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, runs: t`running` };
     const everyday: Record<string, string> = { leader: t`decides`, down: t`broken` };
     const known = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
-    const words = plain === 'glance' ? (everyday[state] ?? '') : known;
-    const termWords = term === 0 ? '' : t`term ${term}`;
+    const caption = plain === 'glance' ? (everyday[state] ?? '') : known;
+    const termLabel = term === 0 ? '' : t`term ${term}`;
     const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
     if (this.machines.length > detailedMax) this.write(String(id), x, y, radius, ink, 700);
     else if (plain === null) {
       this.write(name, x, y - 21 * zoom, (name.length > 4 ? 17 : 27) * zoom, ink, 700);
-      this.write(words, x, y + 5 * zoom, 18, ink);
-      this.write(termWords, x, y + 27 * zoom, 16, ink);
+      this.write(caption, x, y + 5 * zoom, 18, ink);
+      this.write(termLabel, x, y + 27 * zoom, 16, ink);
     } else {
-      const lines = [name, words, termWords, copy].filter((line) => line !== '');
+      const lines = [name, caption, termLabel, copy].filter((line) => line !== '');
       const step = (lines.length > 3 ? 26 : 32) * zoom;
       lines.forEach((line, at) => {
         const isLarge = line === name || line === copy;
@@ -488,16 +506,19 @@ export class Ring {
         this.write(line, x, lineY, isLarge ? step - 2 : 21 * zoom, ink, isLarge ? 700 : 500);
       });
     }
-    return `${name}: ${words} ${termWords} ${copy}`.trim();
+    return `${name}: ${caption} ${termLabel} ${copy}`.trim();
   }
 
-  /** From 0 to 1. A trace has no timers, so the length of one is known only if it ran out. */
+  /**
+   * Estimates the elapsed fraction of a member's election timeout. Traces do not record timers, so the length
+   * is known only for one that fired.
+   */
   private silenceOf(lane: number, sinceNs: number): number {
     const {
       model: { trace, lives },
       atNs,
     } = this;
-    const isHeard = (event: number): boolean =>
+    const isLeaderMessage = (event: number): boolean =>
       trace.lanes[event] === lane &&
       trace.kinds[event] === Kind.deliver &&
       /^Msg(?:App|Heartbeat)$/.test(typeOf(trace.arg(event, 1)).name);
@@ -505,16 +526,16 @@ export class Ring {
       lowerBound(trace.timesNs, atNs + 1),
       lowerBound(trace.timesNs, Math.max(sinceNs, atNs - silenceNsMax)),
     ];
-    let heard = now - 1;
-    while (heard > first && !isHeard(heard)) heard--;
-    const heardNs = trace.timesNs[heard] ?? 0;
+    let lastContact = now - 1;
+    while (lastContact > first && !isLeaderMessage(lastContact)) lastContact--;
+    const lastContactNs = trace.timesNs[lastContact] ?? 0;
     const next = lives.get(lane)?.roles.find(({ startNs }) => startNs > atNs);
     const stands =
       (next?.role === Role.candidate || next?.role === Role.preCandidate) &&
-      next.startNs - heardNs > silenceNsMax / 4;
+      next.startNs - lastContactNs > silenceNsMax / 4;
     return Math.min(
       1,
-      (atNs - heardNs) / (stands ? Math.min(silenceNsMax, next.startNs - heardNs) : silenceNsMax),
+      (atNs - lastContactNs) / (stands ? Math.min(silenceNsMax, next.startNs - lastContactNs) : silenceNsMax),
     );
   }
 
@@ -526,29 +547,29 @@ export class Ring {
       clients,
     } = this;
     const lettersMax = Math.floor((this.plan.typeMin > 16 ? 50 : 66) / clients.length);
-    const cut = (words: string): string =>
-      words.length > lettersMax ? `${words.slice(0, lettersMax - 1)}\u2026` : words;
+    const cut = (caption: string): string =>
+      caption.length > lettersMax ? `${caption.slice(0, lettersMax - 1)}\u2026` : caption;
     const boxes = clients.map(({ id, name }) => {
       const [{ x, y }, rows] = [this.placeOf(id), operations.rowsOf(id)];
       const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
       const [row, last] = [rows[next], rows[next - 1]];
       const call = row === undefined || operations.at(row).startNs > atNs ? null : operations.at(row);
-      const words =
-        call === null ? '' : this.plain === null ? shortCall(call.words) : translated(plainCall(call));
+      const caption =
+        call === null ? '' : this.plain === null ? shortCall(call.label) : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
-      const fill = words === '' ? palette.background : color;
+      const fill = caption === '' ? palette.background : color;
       const box = { x: x - 28, y: y - 18, width: 56, height: 36, rx: 10, stroke: color, fill };
-      this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
+      this.write(name, x, y, 18, caption === '' ? palette.ink : inkOn(color), 700);
       if (this.plain === 'glance') return box;
-      this.write(cut(words), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);
-      if (this.plain !== null && words === '' && last !== undefined)
-        this.write(t`heard: ${translated(plainAnswer(operations.at(last)))}`, x, y + 44, 26, palette.muted);
+      this.write(cut(caption), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);
+      if (this.plain !== null && caption === '' && last !== undefined)
+        this.write(t`heard: ${translated(plainResponse(operations.at(last)))}`, x, y + 44, 26, palette.muted);
       const watched = this.model.rare.get(id)?.watched;
       const news = watched?.refs
         .subarray(0, lowerBound(watched.timesNs, atNs + 1))
         .findLast((event) => this.model.trace.arg(event, 2) > 0);
-      if (words === '' && news !== undefined)
-        this.write(t`heard of revision ${this.model.trace.arg(news, 1)}`, x, y + 36, 16, palette.muted);
+      if (caption === '' && news !== undefined)
+        this.write(t`received revision ${this.model.trace.arg(news, 1)}`, x, y + 36, 16, palette.muted);
       return box;
     });
     this.layer('clients', 'rect', boxes);
@@ -559,10 +580,10 @@ export class Ring {
     if (plan.legend === null) return void this.root.selectAll('g.ring-legend *').remove();
     const { x, y } = plan.legend;
     const quiet = { dy: '0.35em', fill: palette.muted, 'font-size': 17, 'font-weight': 500 };
-    const texts: Attributes[] = [{ words: t`number and colour: the term`, x: x + 194, y: y - 48, ...quiet }];
-    const mark = (words: string, at: number, looks: Attributes): Attributes => {
+    const texts: Attributes[] = [{ content: t`number and colour: the term`, x: x + 194, y: y - 48, ...quiet }];
+    const mark = (caption: string, at: number, looks: Attributes): Attributes => {
       const [cx, cy] = [x + 150 * (at % 3), y + 32 * Math.floor(at / 3)];
-      texts.push({ words, x: cx + 20, y: cy, 'text-anchor': 'start', ...quiet });
+      texts.push({ content: caption, x: cx + 20, y: cy, 'text-anchor': 'start', ...quiet });
       return { cx, cy, r: 8, fill: 'none', ...looks };
     };
     const messages = groupNames.map((name, group) => {
@@ -578,7 +599,10 @@ export class Ring {
     this.layer('legend', 'text', texts);
   }
 
-  /** The newest entries, unless so many wait that the last committed one would be out of sight: what happens next happens there. */
+  /**
+   * Returns the log range to show: the newest entries, or those around the commit index if it would be out of
+   * view.
+   */
   private logsInSight(): { first: number; logs: ReturnType<typeof raftLogAt>[] } {
     const { model } = this;
     const { trace, lives, progress, members } = model;
@@ -598,7 +622,7 @@ export class Ring {
 
   private drawLogs(): void {
     const { model, palette, plan } = this;
-    // A lesson may take them from a stage that was drawn already.
+    // A lesson may hide the logs after they have been drawn.
     if (plan.logs === null) return void this.root.selectAll('g.ring-logs rect').remove();
     const { at: logsAt, pitch } = plan.logs;
     const [width, height] = [pitch.x - 8, (pitch.y * 6) / 7];

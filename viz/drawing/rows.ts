@@ -1,6 +1,6 @@
 /**
- * Where the lanes lie: faults at the top, members below, and at the bottom clients, keys or watches, as one has chosen. The last three functions
- * say where within its lane something is drawn, for the layers that must meet there.
+ * Vertical layout: the fault lane at the top, then machines, then clients, keys or watches, as the user
+ * chooses. The last three functions give positions within a lane that several layers share.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';
@@ -10,16 +10,16 @@ import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** Where a lane lies, in CSS pixels from the top of the lanes' area before scrolling. */
+/** A lane's position, in CSS pixels from the top of the unscrolled timeline. */
 export interface Row {
   readonly lane: Lane;
   readonly y: number;
   readonly height: number;
-  /** The line that a member's band and a client's bars are centred on. */
+  /** The y of the centre of a member's band or a client's bars. */
   readonly center: number;
-  /** Operations that are drawn here, in place of those of the lane's client. */
+  /** If set, the row shows these operations instead of its client's. */
   readonly track?: LowerLane['track'];
-  /** Watches that are drawn here. */
+  /** If set, the row shows these watches. */
   readonly watches?: LowerLane['watches'];
 }
 
@@ -31,7 +31,7 @@ export interface Rows {
 
 const worldHeight = 62;
 const memberHeight = { min: 46, max: 128 };
-/** A machine without roles needs room for its log above its band, and for its disk below. */
+/** A machine without Raft roles needs space only for its log above the band and its disk below. */
 const machineHeight = { min: 46, max: 64 };
 const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
@@ -40,8 +40,11 @@ const watchHeight = { min: 44, max: 90 };
 const sectionGap = 10;
 
 /**
- * Shares `availableHeight` out; lanes that do not fit at their least height make the rows taller than that. `lower`: what is below the
- * members in place of a lane for each client. `calls`: the rows right below a machine, by its lane.
+ * Divides `availableHeight` among the lanes. The result is taller if they do not fit at their minimum
+ * heights.
+ *
+ * `lower` holds the lanes below the machines (default: one per client). `calls` holds the rows directly below
+ * each machine, by its lane id.
  */
 export function layOutRows(
   lanes: readonly Lane[],
@@ -88,11 +91,11 @@ function clamp(value: number, bounds: { readonly min: number; readonly max: numb
   return Math.floor(Math.min(bounds.max, Math.max(bounds.min, value)));
 }
 
-/** What the lanes below the members show: operations by client, operations by key, or what watches heard. */
+/** What the lanes below the machines can show: operations by client, operations by key, or watch events. */
 export const lowerLaneNames = ['clients', 'keys', 'watches'] as const;
 export type LowerLanes = (typeof lowerLaneNames)[number];
 
-/** A lane below the members. Those that are no client's have ids of their own, below those that mean something. */
+/** A lane below the machines. Lanes that do not belong to a client have synthetic negative ids. */
 interface LowerLane {
   readonly lane: Lane;
   readonly track?: KeyTrack;
@@ -107,7 +110,7 @@ const keysOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 const callsOfRun = new WeakMap<RunModel, ReadonlyMap<number, readonly LowerLane[]>>();
 const watchesOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 
-/** Made when they are first shown, and kept. */
+/** Returns the lower lanes. They are computed on first use and cached. */
 export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLane[] {
   if (which === 'keys') return kept(keysOfRun, model, byKey);
   if (which === 'watches') return kept(watchesOfRun, model, byWatch);
@@ -160,13 +163,13 @@ export function operationBarHeight(row: Row): number {
   return Math.max(8, Math.min(20, row.height - 6));
 }
 
-/** Thickness tells the role: a follower is thin and pale, a leader thick and solid. */
+/** A band's thickness shows the role: a follower is thinnest and a leader thickest. */
 export function bandHeight(role: number): number {
   if (role === Role.leader) return 22;
   return role === Role.candidate || role === Role.preCandidate ? 15 : 8;
 }
 
-/** Below the band: the disk's own little lane. */
+/** Returns the y of the disk activity line, below the band. */
 export function diskY(row: Row): number {
   return row.center + Math.min(22, row.height / 2 - 6);
 }

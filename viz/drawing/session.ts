@@ -1,6 +1,6 @@
 /**
- * What the open page is looking at. Whoever changes it tells the session, and every part of the page that shows it listens, so that no part
- * has to know another.
+ * The view state of the open run. Components change it through `Session` and listen for changes, so they do
+ * not need to know each other.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { type ShownCone, shownCone } from '../model/cone.ts';
@@ -10,7 +10,7 @@ import { lowerBound } from '../model/trace.ts';
 import { clampWindow, type TimeWindow } from './frame.ts';
 import type { LowerLanes } from './rows.ts';
 
-export type Change =
+export type SessionChange =
   | 'window'
   | 'selection'
   | 'hover'
@@ -26,39 +26,41 @@ export type Change =
   | 'model'
   | 'rest';
 
-/** How much of a live run is shown unless one has zoomed. */
+/** The default time window of a live run. */
 const liveWindowNs = 3_000_000_000;
 
 export class Session {
-  /** Replaced when a live run goes on. */
+  /** Replaced whenever a live run advances. */
   model: RunModel;
-  /** The run goes on: it is not judged yet. */
+  /** Whether the run is still in progress, and so has no final verdict. */
   live = false;
   window: TimeWindow;
-  /** Trace event, -1 for none. Messages are selected by an end, operations by their invocation. */
+  /**
+   * The selected trace event, or -1. A message is selected by either end, and an operation by its invocation.
+   */
   selected = -1;
   /** Operation under the pointer, -1 for none. */
   hoveredOperation = -1;
-  /** The moment that is pointed at, in the timeline or the table; -1 for none. */
+  /** The time under the pointer in the timeline or the table, or -1. */
   cursorNs = -1;
-  /** Where playing has come to; -1 while nothing plays. */
+  /** The playback position, or -1 when playback is stopped. */
   playheadNs = -1;
-  /** What was searched for, '' for nothing. */
+  /** The search query, or ''. */
   query = '';
-  /** Events that the search found, ascending. */
+  /** The events that match the search, ascending. */
   hits: Int32Array = new Int32Array(0);
   /** Whether the table of events is shown. */
   tableShown = false;
-  /** Whether the inspector runs the run again to look inside the members. */
+  /** Whether the inspector replays the run to show a member's internal state. */
   insideShown = false;
-  /** What is shown below the members. */
+  /** What the lanes below the machines show. */
   lowerLanes: LowerLanes = 'clients';
-  /** Index of the violation that was shown last, -1 for none yet. */
+  /** The index of the violation shown last, or -1. */
   violation = -1;
-  /** The causal cone that is shown, of the selected event; null for none. */
+  /** The selected event's causal cone, or null if it is not shown. */
   cone: ShownCone | null = null;
   private knownPath: OperationPath | null = null;
-  private readonly listeners: ((change: Change) => void)[] = [];
+  private readonly listeners: ((change: SessionChange) => void)[] = [];
 
   constructor(model: RunModel) {
     this.model = model;
@@ -72,7 +74,7 @@ export class Session {
     return kind === Kind.invoke || kind === Kind.return ? trace.arg(this.selected, 0) : -1;
   }
 
-  /** The way of the selected operation through the cluster, null for none. */
+  /** The selected operation's path through the cluster, or null. */
   get path(): OperationPath | null {
     const id = this.selectedOperation;
     if (id < 0) return null;
@@ -83,11 +85,11 @@ export class Session {
     return this.knownPath;
   }
 
-  onChange(listener: (change: Change) => void): void {
+  onChange(listener: (change: SessionChange) => void): void {
     this.listeners.push(listener);
   }
 
-  tell(change: Change): void {
+  emit(change: SessionChange): void {
     for (const listener of this.listeners) listener(change);
   }
 
@@ -95,16 +97,19 @@ export class Session {
     const next = clampWindow(window, this.model.durationNs);
     if (next.startNs === this.window.startNs && next.endNs === this.window.endNs) return;
     this.window = next;
-    this.tell('window');
+    this.emit('window');
   }
 
-  /** A live run has gone on. The window moves with the end if that was in it, and shows as much as before, or all of a short run. */
+  /**
+   * Updates the model after a live run advances. If the window included the end of the run, it scrolls to
+   * follow it.
+   */
   grow(model: RunModel): void {
     const { startNs, endNs } = this.window;
     const follows = endNs >= this.model.durationNs;
     const lengthNs = startNs === 0 ? Math.max(liveWindowNs, endNs) : endNs - startNs;
     this.model = model;
-    this.tell('model');
+    this.emit('model');
     if (!follows) return;
     const end = model.durationNs;
     this.show({ startNs: Math.max(0, end - (startNs === 0 ? liveWindowNs : lengthNs)), endNs: end });
@@ -114,13 +119,13 @@ export class Session {
     if (event === this.selected) return;
     this.selected = event;
     if (this.cone !== null) this.cone = this.coneOfSelected(this.cone.cone.hopsMax);
-    this.tell('selection');
+    this.emit('selection');
   }
 
-  /** Shows what the selected event follows from and what follows from it, so many messages away; null: everything again. */
+  /** Shows the selected event's causal cone, up to `hopsMax` messages away. Null hides it. */
   showCone(hopsMax: number | null): void {
     this.cone = hopsMax === null ? null : this.coneOfSelected(hopsMax);
-    this.tell('cone');
+    this.emit('cone');
   }
 
   private coneOfSelected(hopsMax: number): ShownCone | null {
@@ -130,29 +135,29 @@ export class Session {
   pointAt(atNs: number): void {
     if (atNs === this.cursorNs) return;
     this.cursorNs = atNs;
-    this.tell('cursor');
+    this.emit('cursor');
   }
 
-  /** Moves the playhead; -1: playing is over. */
+  /** Moves the playhead. Pass -1 when playback stops. */
   play(atNs: number): void {
     if (atNs === this.playheadNs) return;
     this.playheadNs = atNs;
-    this.tell('playhead');
+    this.emit('playhead');
   }
 
-  found(hits: Int32Array, query: string): void {
+  setSearchResults(hits: Int32Array, query: string): void {
     this.query = query;
     this.hits = hits;
-    this.tell('search');
+    this.emit('search');
   }
 
   showTable(shown: boolean): void {
     if (shown === this.tableShown) return;
     this.tableShown = shown;
-    this.tell('table');
+    this.emit('table');
   }
 
-  /** The hit after the selection, or before it; around the end. -1 when nothing was found. */
+  /** Returns the search hit after or before the selection, wrapping around, or -1 if there are no hits. */
   hitFrom(direction: 1 | -1): number {
     const { hits, selected } = this;
     if (hits.length === 0) return -1;
@@ -163,27 +168,27 @@ export class Session {
   showLanes(lanes: LowerLanes): void {
     if (lanes === this.lowerLanes) return;
     this.lowerLanes = lanes;
-    this.tell('lanes');
+    this.emit('lanes');
   }
 
   showInside(shown: boolean): void {
     if (shown === this.insideShown) return;
     this.insideShown = shown;
-    this.tell('inside');
+    this.emit('inside');
   }
 
   turnToViolation(at: number): void {
     this.violation = at;
-    this.tell('violation');
+    this.emit('violation');
   }
 
   hoverOperation(operation: number): void {
     if (operation === this.hoveredOperation) return;
     this.hoveredOperation = operation;
-    this.tell('hover');
+    this.emit('hover');
   }
 
-  /** Moves the window, without zooming, so that the event is in its middle half. */
+  /** Centres the window on an event, without zooming, if the event is outside the window or near its edge. */
   reveal(event: number): void {
     const atNs = this.model.trace.timesNs[event] as number;
     const { startNs, endNs } = this.window;

@@ -1,6 +1,7 @@
 /**
- * Colours of the canvas. Group, fault and term colours were searched for colour-blind safety (smallest CIEDE2000 distance of
- * normal, protan, deutan and tritan sight) with at least 3:1 against the background; text colours keep 4.5:1.
+ * Canvas colours. The group, fault and term colours are colour-blind safe: they maximize the smallest
+ * CIEDE2000 distance under normal, protan, deutan and tritan vision. Their contrast with the background is at
+ * least 3:1, and 4.5:1 for text.
  */
 export interface Palette {
   readonly name: ThemeName;
@@ -12,11 +13,11 @@ export interface Palette {
   readonly faint: string;
   /** By group number: append, vote, snapshot, read, client, heartbeat. */
   readonly groups: readonly string[];
-  /** Marks of faults; `faultText` is the same hue with a text's contrast. */
+  /** The colour of fault marks. `faultText` has the same hue with enough contrast for text. */
   readonly fault: string;
   readonly faultText: string;
   readonly good: string;
-  /** A cycle; the printed number tells the terms apart. */
+  /** Term colours repeat cyclically, so the term number is also printed. */
   readonly terms: readonly string[];
   readonly disk: string;
   readonly place: string;
@@ -88,7 +89,7 @@ export function luminance(color: string): number {
   return 0.2126 * red + 0.7152 * green + 0.0722 * blue;
 }
 
-/** Black or white, whichever reads better on `color`. */
+/** Returns black or white, whichever is more legible on `color`. */
 export function inkOn(color: string): string {
   return luminance(color) > 0.22 ? '#10151d' : '#ffffff';
 }
@@ -96,7 +97,7 @@ export function inkOn(color: string): string {
 const storageKey = 'detcd-theme';
 
 function stored(): ThemeName | null {
-  // Storage may be forbidden, as for some file:// pages.
+  // localStorage may be blocked, for example on file:// pages.
   try {
     const value = localStorage.getItem(storageKey);
     return value === 'light' || value === 'dark' ? value : null;
@@ -105,7 +106,7 @@ function stored(): ThemeName | null {
   }
 }
 
-/** The page's theme: the link's, else the one chosen last, else the system's. */
+/** The viewer's theme: from the URL, else the user's last choice, else the system setting. */
 export class Theme {
   name: ThemeName;
   private listeners: (() => void)[] = [];
@@ -114,7 +115,7 @@ export class Theme {
     const system: ThemeName = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
     this.name = wanted === 'light' || wanted === 'dark' ? wanted : (stored() ?? system);
     this.apply();
-    // Paper is white, and ink costs money.
+    // Always print in the light theme.
     let onScreen = this.name;
     addEventListener('beforeprint', () => {
       onScreen = this.name;
@@ -128,17 +129,17 @@ export class Theme {
     try {
       localStorage.setItem(storageKey, this.name);
     } catch {
-      // Only the memory of the choice is lost.
+      // The choice still applies, but is not remembered.
     }
   }
 
-  /** Until the run that is shown is left. */
+  /** Adds a listener, which stays until `clearListeners` is called. */
   onChange(listener: () => void): void {
     this.listeners.push(listener);
   }
 
-  /** The run that is shown is left: whoever listens would keep it in memory. */
-  forget(): void {
+  /** Call this when closing a run, or the listeners would keep the run in memory. */
+  clearListeners(): void {
     this.listeners = [];
   }
 

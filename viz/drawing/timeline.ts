@@ -1,15 +1,13 @@
-/**
- * The lanes over time: a canvas for what is many; above it SVG for the axis, the cursor, the playhead and what is selected; labels beside it.
- */
+/** The timeline component. */
 import { axisTop, type ScaleLinear, scaleLinear, select, type Selection } from 'd3';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import type { Operation } from '../model/operations.ts';
 import { plainName, t, tickText, translated } from '../model/text.ts';
-import { turn } from '../model/load_protocol.ts';
+import { yieldToBrowser } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
 import { densityAbove, detailFor, type Frame, manyEvents, tracesAbove, xOf } from './frame.ts';
 import { drawFrame, drawInSteps } from './layers.ts';
@@ -21,10 +19,13 @@ import { palettes, type Theme } from './theme.ts';
 import { isMachine } from '../model/lanes.ts';
 
 const axisHeight = 30;
-/** Of a run of `manyEvents` the first picture is drawn in pieces of about this many milliseconds. */
+/** The time slice for drawing the first frame of a run that has at least `manyEvents` events. */
 const pieceMs = 8;
 
-/** The lanes over time: a canvas for what is many, SVG for the axis and what is selected, labels in the gutter. */
+/**
+ * Shows the lanes over time: events on a canvas, the axis, cursor and selection in SVG, and labels in the
+ * gutter.
+ */
 export class Timeline {
   readonly element: HTMLElement;
   readonly overlay: SVGSVGElement;
@@ -61,7 +62,7 @@ export class Timeline {
       else if (change === 'cursor' || change === 'playhead') this.requestOverlay();
       else if (change !== 'search' && change !== 'table') this.request();
     });
-    // At once: a printer does not wait for the next frame.
+    // Redraw synchronously, because printing does not wait for an animation frame.
     theme.onChange(() => this.draw());
     new ResizeObserver(() => this.resize()).observe(stage);
   }
@@ -70,12 +71,12 @@ export class Timeline {
     return this.overlay.parentElement as HTMLElement;
   }
 
-  /** Asks for one picture at the next animation frame, however often it is called. */
+  /** Schedules a redraw for the next animation frame. Repeated calls are coalesced. */
   request(): void {
     this.requestPart('all');
   }
 
-  /** As `request`, for a change of the cursor only: the lanes' canvas stays. */
+  /** Like `request`, but redraws only the overlay and the gutter. */
   requestOverlay(): void {
     if (this.requested !== 'all') this.requestPart('overlay');
   }
@@ -110,10 +111,13 @@ export class Timeline {
     for (const { style } of [this.canvas, this.overlay])
       Object.assign(style, { width: `${this.width}px`, height: `${this.height}px` });
     this.scrollBy(0);
-    this.session.tell('size');
+    this.session.emit('size');
   }
 
-  /** The moment the gutter speaks of: the pointer's, else what is played, else the selection's, else the end of the window. */
+  /**
+   * Returns the time that the gutter describes: the cursor, else the playhead, else the selection, else the
+   * window's end.
+   */
   private momentNs(frame: Frame): number {
     const { selected, model, cursorNs, playheadNs } = this.session;
     if (cursorNs >= 0) return cursorNs;
@@ -144,8 +148,8 @@ export class Timeline {
     const steps = drawInSteps(frame, pieceMs);
     do {
       // oxlint-disable-next-line no-await-in-loop
-      await turn();
-      // A newer picture has been begun.
+      await yieldToBrowser();
+      // A newer frame has replaced this one.
       if (this.frame !== frame) return;
     } while (steps.next().done !== true);
     this.markPainted();
@@ -197,7 +201,7 @@ export class Timeline {
       .attr('transform', `translate(0,${axisHeight - 1})`)
       .call(axis as unknown as (group: typeof this.axis) => void)
       .selectAll<SVGTextElement, number>('text')
-      // Labels at the ends stay whole.
+      // Keep the labels at both ends from being clipped.
       .attr('text-anchor', (tick) => anchorAt(scale(tick), this.width));
   }
 }
@@ -214,7 +218,7 @@ interface Mark {
   readonly height: number;
 }
 
-/** The cursor's line and moment, the playhead, and the ring around the selected event. */
+/** Draws the cursor and its time, the playhead, and the outline of the selected event. */
 function drawOverlay(
   overlay: SVGSVGElement,
   frame: Frame,
@@ -240,7 +244,7 @@ function drawOverlay(
     .attr('x', (x) => (x > frame.width - 100 ? x - 6 : x + 6))
     .attr('text-anchor', (x) => (x > frame.width - 100 ? 'end' : 'start'))
     .attr('y', frame.height - 6)
-    .text((x) => momentText(Math.round(frame.window.startNs + x * frame.nsPerPixel)));
+    .text((x) => formatVirtualTime(Math.round(frame.window.startNs + x * frame.nsPerPixel)));
   drawPlayhead(overlay, frame, playheadNs);
   const mark = selectionMark(frame);
   root
@@ -281,7 +285,7 @@ function selectionMark(frame: Frame): Mark | null {
   return { x: x - 6, y: middle - height / 2 - frame.scrollY, width: 12, height };
 }
 
-/** Where the operations are by key, the track of the selected one. */
+/** Returns the selected operation's row when operations are grouped by key. */
 function rowOfKey({ model, rows, selected }: Frame): Row | undefined {
   const { invokeEvents } = model.operations.columns;
   return rows.list.find(({ track }) => track?.rows.some((row) => invokeEvents[row] === selected));
@@ -293,7 +297,9 @@ function operationOf({ model, selected }: Frame): Operation | undefined {
     : undefined;
 }
 
-/** A flight that is narrower than this many pixels would only flicker. */
+/**
+ * Messages in flight are animated only if a typical one spans this many pixels. Shorter ones would flicker.
+ */
 const flightPixelsMin = 4;
 const dotsMax = 120;
 
@@ -302,7 +308,7 @@ interface Dot {
   readonly y: number;
 }
 
-/** The moment that plays: a line, what is still to come dimmed, and the messages where they are on their way. */
+/** Draws the playhead, dims everything after it, and marks the messages in flight. */
 function drawPlayhead(overlay: SVGSVGElement, frame: Frame, atNs: number): void {
   const root = select(overlay);
   const x = atNs < 0 ? -1 : xOf(frame, atNs);
@@ -348,12 +354,12 @@ interface Label {
   readonly element: HTMLElement;
   readonly state: HTMLElement;
   place: string;
-  words: string;
+  shownState: string;
 }
 
 const labels = new WeakMap<HTMLElement, Map<number, Label>>();
 
-/** Names of the lanes, and each member's role at the selected moment. */
+/** Updates the lane names and each member's role at `atNs`. */
 function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Session): void {
   const known = labels.get(gutter) ?? new Map<number, Label>();
   labels.set(gutter, known);
@@ -373,14 +379,14 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
         h('span', { class: 'lane-name', title: name }, name),
         state,
       );
-      label = { element, state, place: '', words: '' };
+      label = { element, state, place: '', shownState: '' };
       known.set(row.lane.id, label);
       gutter.append(element);
     }
     const top = row.y - frame.scrollY;
     const hidden = top + row.height < 8 || top > frame.height - 8;
     const state = stateText(row, atNs, session);
-    // Writing what is there already would lay the page out anew in every frame.
+    // Write to the DOM only on a change, to avoid a relayout in every frame.
     const place = `${top}/${row.height}/${hidden}`;
     if (place !== label.place) {
       label.place = place;
@@ -388,20 +394,22 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
       label.element.style.height = `${row.height}px`;
       label.element.style.visibility = hidden ? 'hidden' : 'visible';
     }
-    if (state !== label.words) {
-      label.words = state;
+    if (state !== label.shownState) {
+      label.shownState = state;
       label.state.textContent = state;
     }
   }
 }
 
-/** A member's role and term at a moment, or that it is down; '' for other lanes. */
+/**
+ * Describes a machine's role and term at `atNs`, or that it is down or paused. Returns '' for other lanes.
+ */
 export function stateText(row: Row, atNs: number, session: Session): string {
   if (!isMachine(row.lane)) return '';
   const { lives, durationNs } = session.model;
   const life = lives.get(row.lane.id);
   if (life === undefined) return '';
-  // Who is down at the end of the run is so at its very last moment, too.
+  // A gap that lasts to the end of the run includes the run's last instant.
   const gap = life.gaps.find(
     ({ startNs, endNs }) => startNs <= atNs && (endNs > atNs || endNs >= durationNs),
   );

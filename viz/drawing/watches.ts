@@ -1,6 +1,6 @@
-/** What each watch of a client heard, as steps of the revision over time. What it shows: model/watches.ts. */
+/** Draws watch lanes. The data comes from model/watches.ts. */
 import { Group } from '../model/messages.ts';
-import { later, translated } from '../model/text.ts';
+import { translatable, translated } from '../model/text.ts';
 import type { WatchTrack } from '../model/watches.ts';
 import { font, type Frame, xOf } from './frame.ts';
 import { cross, textWidth } from './pen.ts';
@@ -9,7 +9,7 @@ import { alpha, groupColor } from './theme.ts';
 
 const margin = 8;
 
-/** What each watch of a client heard: the revision over time as steps; what is wrong with it is marked and named. */
+/** Plots the revision that each watch has received as a step chart, and labels any anomalies. */
 export function drawWatches(frame: Frame): void {
   const topRevision = Math.max(1, frame.model.info.summary.revision);
   for (const row of frame.rows.list) {
@@ -19,7 +19,7 @@ export function drawWatches(frame: Frame): void {
   }
 }
 
-/** Where a revision lies in a row, the lowest at its bottom. */
+/** Returns the y of a revision within a row. The lowest revision is at the bottom. */
 function watchY(row: Row, revision: number, topRevision: number): number {
   return row.y + row.height - margin - (row.height - 2 * margin) * Math.min(1, revision / topRevision);
 }
@@ -35,7 +35,7 @@ function drawTrack(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
     const x = xOf(frame, atNs);
     const y = watchY(row, revision, topRevision);
     const ends = kind === 'end';
-    // Steps within one pixel are one step.
+    // Draw at most one step per pixel.
     if (beforeY !== null && Math.floor(x) === pixel && !ends) continue;
     pixel = Math.floor(x);
     if (beforeY === null) context.moveTo(x, y);
@@ -49,11 +49,11 @@ function drawTrack(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
   context.stroke();
 }
 
-const words = { gap: later('gap'), duplicate: later('again'), backward: later('back') } as const;
+const flawLabels = { gap: translatable('gap'), duplicate: translatable('duplicate'), backward: translatable('out of order') } as const;
 
 function drawFlaws(frame: Frame, row: Row, { points }: WatchTrack, topRevision: number): void {
   const { context, palette } = frame;
-  const wordsFont = font(10, 600);
+  const labelFont = font(10, 600);
   context.textAlign = 'left';
   context.textBaseline = 'middle';
   let free = -Infinity;
@@ -66,9 +66,9 @@ function drawFlaws(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
     context.lineWidth = 2;
     cross(context, x, y, 3.5);
     if (x < free) continue;
-    const text = translated(words[flaw]);
-    free = x + 10 + textWidth(context, wordsFont, text);
-    context.font = wordsFont;
+    const text = translated(flawLabels[flaw]);
+    free = x + 10 + textWidth(context, labelFont, text);
+    context.font = labelFont;
     context.fillStyle = palette.faultText;
     context.fillText(text, x + 6, y);
   }

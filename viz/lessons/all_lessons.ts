@@ -7,7 +7,7 @@ import { membershipChange, snapshotInstall } from './members.ts';
 import { otherSystems } from './other_systems.ts';
 import { v2Watch, watchResume } from './watches.ts';
 
-/** In the order in which one should take them. */
+/** All lessons, in the recommended order. */
 export const lessons: readonly Lesson[] = [
   ...fromZero,
   election,

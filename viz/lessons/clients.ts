@@ -1,4 +1,4 @@
-/** Lessons on what clients are promised: a read, a lease, and room to write. */
+/** Lessons on what clients can rely on: reads, leases and the storage quota. */
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import {
@@ -6,9 +6,9 @@ import {
   between,
   count,
   delivered,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   itsReturn,
   type Lesson,
   nsOf,
@@ -16,25 +16,27 @@ import {
   returns,
   sent,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
 // --- read index
 
-const stale: Find = returns(({ illegal }) => illegal !== null);
+const stale: EventFinder = returns(({ illegal }) => illegal !== null);
 const isRead = ({ kind }: { readonly kind: number }): boolean => kind === 1;
 
-/** A read on a client whose reads go to the member that is cut off: its answer never comes. */
-const unanswered: Find = (run, after) => {
+/** Finds the next read that does not succeed, because it went to the partitioned member. */
+const failedRead: EventFinder = (run, after) => {
   const find = begins(isRead);
   for (let at = find(run, after); at >= 0; at = find(run, at))
     if ((operationOf(run, at)?.status ?? 0) !== 0) return at;
   return -1;
 };
 
-/** What is wrong with the first stale read after the cut. With this mistake there are others, also before it. */
+/**
+ * Returns the violation for the first stale read after the partition. The bug also causes other stale reads.
+ */
 function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][number] | undefined {
-  const read = operationOf(run, thereafter(done('cut'), stale)(run, -1));
+  const read = operationOf(run, thereafter(injected('partition'), stale)(run, -1));
   return run.info.verdict.violations.find(({ operations: [first] }) => first === read?.id);
 }
 
@@ -43,26 +45,26 @@ export const readIndex: Lesson = {
   title: 'A read that asks, and one that does not',
   summary: 'Why a member can’t answer a read from what it knows, and what it costs to be sure.',
   runs: [
-    { name: 'with the mistake', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
-    { name: 'without the mistake', scenario: 'bug-local-reads', seed: '3' },
+    { name: 'with the bug', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
+    { name: 'without the bug', scenario: 'bug-local-reads', seed: '3' },
   ],
   steps: [
     {
       title: 'A follower that is cut off',
       waits: 'a follower to be cut off',
-      when: done('cut'),
+      when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
-      text: 'The program has a mistake here (bug local-reads): a member answers a read from its own state. Three clients write x, three read it. Now a follower is cut off from the other members, but not from its clients.',
+      text: 'The program has an injected bug (local-reads): a member answers a read from its own state. Three clients write x, three read it. Now a follower is cut off from the other members, but not from its clients.',
       question: {
-        ask: 'A client asks it for x. What comes back?',
+        prompt: 'A client asks it for x. What comes back?',
         choices: ['An error', 'What x was when it was cut off, at once', 'The newest value, a little later'],
         right: 1,
       },
       reveal: stale,
       answer: ({ run, at, shown }) =>
-        t`${operationOf(run, shown)?.words ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the cut, as quick as always. Nothing about the answer shows that it is old.`,
+        t`${operationOf(run, shown)?.label ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the partition, as quick as always. Nothing about the answer shows that it is old.`,
       assert: {
-        says: 'The read was answered “ok”, and no order of the operations explains it.',
+        claim: 'The read was answered “ok”, and no order of the operations explains it.',
         holds: ({ run, shown }) =>
           operationOf(run, shown)?.status === 0 && violationOf(run) !== undefined && !run.info.verdict.passed,
       },
@@ -74,7 +76,7 @@ export const readIndex: Lesson = {
       camera: { beforeMs: 30, afterMs: 25 },
       text: ({ run }) => t`The checker says: ${translatedMessage(violationOf(run))}.`,
       question: {
-        ask: 'Had the read begun before that write was acknowledged, would the old value be right?',
+        prompt: 'Had the read begun before that write was acknowledged, would the old value be right?',
         choices: [
           'Yes: then the read could be placed before the write',
           'No: an old value is always wrong',
@@ -87,7 +89,7 @@ export const readIndex: Lesson = {
       answer:
         'Yes. While two operations overlap either may come first. But this write’s client had its answer before the read began: whoever is told “done” must find it done, wherever they ask.',
       assert: {
-        says: 'The violation names the read and a write that had returned before it began.',
+        claim: 'The violation names the read and a write that had returned before it began.',
         holds: ({ run }) => {
           const named = (violationOf(run)?.operations ?? []).flatMap((id) => run.operations.byId(id) ?? []);
           const read = named.find(isRead);
@@ -102,9 +104,9 @@ export const readIndex: Lesson = {
       when: sent('MsgReadIndex'),
       camera: { beforeMs: 4, afterMs: 4 },
       text: ({ run, at }) =>
-        t`The same story without the mistake. ${who(run, at)} has been asked for x, and asks the leader: up to which index must I have applied to answer this?`,
+        t`The same scenario without the bug. ${laneNameAt(run, at)} has been asked for x, and asks the leader: up to which index must I have applied to answer this?`,
       question: {
-        ask: 'May the leader answer that at once?',
+        prompt: 'May the leader answer that at once?',
         choices: [
           'Yes: it is the leader',
           'No: it makes sure that it still is, with one heartbeat round to a majority',
@@ -116,19 +118,19 @@ export const readIndex: Lesson = {
       answer: ({ run, at, shown }) =>
         t`A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. That takes ${between(run, at, shown)}, and adds nothing to the log. Then the member waits until it has applied that far, and answers.`,
       assert: {
-        says: 'Between the question and its answer somebody confirmed the leader.',
+        claim: 'Between the question and its answer somebody confirmed the leader.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgHeartbeatResp'), at, shown) > 0,
       },
     },
     {
       title: 'Cut off, again',
       run: 1,
-      waits: 'the same cut',
-      when: (run, after) => unanswered(run, done('cut')(run, after)),
+      waits: 'the same partition',
+      when: (run, after) => failedRead(run, injected('partition')(run, after)),
       camera: { beforeMs: 25, afterMs: 40 },
       text: 'The follower is cut off as before, and a client asks it for x.',
       question: {
-        ask: 'What comes back this time?',
+        prompt: 'What comes back this time?',
         choices: ['The old value', 'Nothing: it can’t ask anybody', 'The new value'],
         right: 1,
       },
@@ -136,7 +138,7 @@ export const readIndex: Lesson = {
       answer: ({ run, shown }) =>
         t`Nothing (${translated(operationOf(run, shown)?.result ?? '')}): who can’t know does not say. The client may ask another member. This is what “consistent” costs in a partition, and etcd pays this price. Whoever wants the quick old answer can ask for it (serializable).`,
       assert: {
-        says: 'It was not answered with a value, and every guarantee held.',
+        claim: 'It was not answered with a value, and every guarantee held.',
         holds: ({ run, at, shown }) =>
           operationOf(run, shown)?.status !== 0 &&
           run.info.verdict.passed &&
@@ -144,15 +146,15 @@ export const readIndex: Lesson = {
       },
     },
   ],
-  end: 'A read is a question to the cluster, not to a member.',
+  end: 'A linearizable read must involve a quorum, not just one member.',
 };
 
 // --- lease expiry
 
-const succeeded = (beginning: string) => (operation: { readonly words: string; readonly status: number }) =>
-  operation.words.startsWith(beginning) && operation.status === 0;
+const succeeded = (beginning: string) => (operation: { readonly label: string; readonly status: number }) =>
+  operation.label.startsWith(beginning) && operation.status === 0;
 const renewed = returns(succeeded('renew lease'));
-const hearsOfIt = event('watched', (run, at) => run.trace.arg(at, 2) > 0);
+const watchNotified = event('watched', (run, at) => run.trace.arg(at, 2) > 0);
 
 function lastRenewal(run: RunModel): number {
   let last = -1;
@@ -173,7 +175,7 @@ export const leaseExpiry: Lesson = {
       camera: { beforeMs: 80, afterMs: 60 },
       text: 'c1 is granted a lease of 2 s, and puts the key “lock” under it. The key lives as long as the lease.',
       question: {
-        ask: 'How often does its client library renew a lease of 2 s?',
+        prompt: 'How often does its client library renew a lease of 2 s?',
         choices: ['Every 2 s', 'Every third of it', 'Never: as long as the connection stands it lives'],
         right: 1,
       },
@@ -181,7 +183,7 @@ export const leaseExpiry: Lesson = {
       answer:
         'Every 0.67 s: if one renewal is lost, the next still comes in time. A connection proves nothing; only the leader’s clock and a renewal that reached it do.',
       assert: {
-        says: 'Two renewals lie a third of the lease apart.',
+        claim: 'Two renewals lie a third of the lease apart.',
         holds: ({ run, shown }) => {
           const before = renewed(run, returns(succeeded('grant a lease'))(run, -1));
           const ns = nsOf(run, shown) - nsOf(run, before);
@@ -192,11 +194,11 @@ export const leaseExpiry: Lesson = {
     {
       title: 'c1 is gone',
       waits: 'c1 to be cut off',
-      when: done('cut'),
+      when: injected('partition'),
       camera: { beforeMs: 500, afterMs: 100 },
       text: 'c1 is cut off from every member. c2 watches the key and waits for its turn.',
       question: {
-        ask: 'Who takes the key away?',
+        prompt: 'Who takes the key away?',
         choices: [
           'Every member, by its own clock',
           'The leader: it proposes the end of the lease, and the log does the same on all',
@@ -204,11 +206,11 @@ export const leaseExpiry: Lesson = {
         ],
         right: 1,
       },
-      reveal: hearsOfIt,
+      reveal: watchNotified,
       answer: ({ run, shown }) =>
         t`The leader counts. ${between(run, lastRenewal(run), shown)} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.`,
       assert: {
-        says: 'The key went more than 2 s after the last renewal, and less than 4 s.',
+        claim: 'The key went more than 2 s after the last renewal, and less than 4 s.',
         holds: ({ run, shown }) => {
           const ns = nsOf(run, shown) - nsOf(run, lastRenewal(run));
           return ns > 2_000_000_000 && ns < 4_000_000_000;
@@ -218,11 +220,11 @@ export const leaseExpiry: Lesson = {
     {
       title: 'c2 takes over',
       waits: 'c2 to take the key',
-      when: begins(({ words: text }) => text.startsWith('put lock = held by c2')),
+      when: begins(({ label: text }) => text.startsWith('put lock = held by c2')),
       camera: { beforeMs: 900, afterMs: 60 },
       text: 'c2 puts the key. c1 is still running, somewhere, and hears nothing.',
       question: {
-        ask: 'What must c1 think of its lock?',
+        prompt: 'What must c1 think of its lock?',
         choices: [
           'It holds it until somebody tells it otherwise',
           'It lost it when 2 s had passed on its own clock since its last renewal',
@@ -230,33 +232,33 @@ export const leaseExpiry: Lesson = {
         ],
         right: 1,
       },
-      reveal: returns(({ words: text }) => text.startsWith('put lock = held by c2')),
+      reveal: returns(({ label: text }) => text.startsWith('put lock = held by c2')),
       answer:
-        'Silence is an answer. Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works beside the next holder. What is written under a lock should name the lock’s revision, so that late writes can be refused.',
+        'Silence is an answer. Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works at the same time as the next holder. What is written under a lock should name the lock’s revision, so that late writes can be refused.',
       assert: {
-        says: 'c2 has the key, and c1’s last attempt to renew was not answered.',
+        claim: 'c2 has the key, and c1’s last attempt to renew was not answered.',
         holds: ({ run, shown }) => {
           const put = operationOf(run, shown);
           const silent = returns(
-            (operation) => operation.words.startsWith('renew lease') && operation.status === 2,
+            (operation) => operation.label.startsWith('renew lease') && operation.status === 2,
           )(run, -1);
           return put?.status === 0 && silent >= 0 && silent < shown;
         },
       },
     },
   ],
-  end: 'A lease is a promise with a clock on both sides: the holder must stop before the giver takes back.',
+  end: 'A lease is a guarantee with a clock on both sides: the holder must stop before the giver takes back.',
 };
 
 // --- quota alarm
 
-interface Shown {
-  readonly words: string;
+interface OperationSummary {
+  readonly label: string;
   readonly status: number;
   readonly result: string;
 }
 
-const isPut = ({ words }: Shown): boolean => words.startsWith('put big/');
+const isPut = ({ label }: OperationSummary): boolean => label.startsWith('put big/');
 const refused = returns((operation) => isPut(operation) && operation.result.includes('space exceeded'));
 const stored = returns((operation) => isPut(operation) && operation.status === 0);
 
@@ -273,7 +275,7 @@ export const quotaAlarm: Lesson = {
       camera: { beforeMs: 300, afterMs: 300 },
       text: 'A client writes 1,000 bytes at a time, to forty keys in turn. All present values together are 40 KB. The members refuse to let their databases grow beyond 160 KB (etcd’s default: 2 GB).',
       question: {
-        ask: 'Will it ever be full?',
+        prompt: 'Will it ever be full?',
         choices: [
           'No: a new value takes the place of the old one',
           'Yes: every revision of every key is kept',
@@ -285,18 +287,18 @@ export const quotaAlarm: Lesson = {
       answer: ({ run, at, shown }) =>
         t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. The history is there so that watches can go on and reads can look back. Somebody must say how far back is enough.`,
       assert: {
-        says: 'Forty keys were written at least twice each, and then there was no room.',
+        claim: 'Forty keys were written at least twice each, and then there was no room.',
         holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
       },
     },
     {
       title: 'What still works',
       waits: 'a read',
-      when: begins(({ words }) => words.startsWith('range') || words.startsWith('get')),
+      when: begins(({ label }) => label.startsWith('range') || label.startsWith('get')),
       camera: { beforeMs: 500, afterMs: 40 },
       text: 'One member’s refusal has become an alarm, by way of the log: no member takes writes that need room, or they would come to differ.',
       question: {
-        ask: 'Do reads work?',
+        prompt: 'Do reads work?',
         choices: ['Yes, and deletes and compactions, too', 'No, nothing does', 'Only at some members'],
         right: 0,
       },
@@ -304,40 +306,40 @@ export const quotaAlarm: Lesson = {
       answer:
         'Reading needs no room, and deleting and compacting are the way out. The alarm stops what grows.',
       assert: {
-        says: 'The read was answered.',
+        claim: 'The read was answered.',
         holds: ({ run, shown }) => operationOf(run, shown)?.status === 0,
       },
     },
     {
       title: 'Making room',
       waits: 'the keys to be deleted',
-      when: begins(({ words }) => words.startsWith('delete')),
+      when: begins(({ label }) => label.startsWith('delete')),
       camera: { beforeMs: 300, afterMs: 60 },
       text: 'A person deletes the keys.',
       question: {
-        ask: 'Is that enough to make the file smaller?',
+        prompt: 'Is that enough to make the file smaller?',
         choices: [
           'Yes, it is',
           'No: compact, then defragment each member',
-          'No: the member must be set up anew',
+          'No: the member must be set up again',
         ],
         right: 1,
       },
       reveal: thereafter(
-        returns(({ words }) => words.startsWith('defragment')),
+        returns(({ label }) => label.startsWith('defragment')),
         thereafter(
-          returns(({ words }) => words.startsWith('defragment')),
-          returns(({ words }) => words.startsWith('defragment')),
+          returns(({ label }) => label.startsWith('defragment')),
+          returns(({ label }) => label.startsWith('defragment')),
         ),
       ),
       answer:
-        'Deleting adds a revision that says so. Compacting throws the old revisions away, which leaves free pages in the file; defragmenting writes the file anew without them, on one member after the other, while that one does nothing else.',
+        'Deleting adds a revision that says so. Compacting throws the old revisions away, which leaves free pages in the file; defragmenting rewrites the file without them, on one member after the other, while that one does nothing else.',
       assert: {
-        says: 'It was compacted before it was defragmented.',
+        claim: 'It was compacted before it was defragmented.',
         holds: ({ run, at, shown }) =>
           count(
             run,
-            returns(({ words, status }) => words.startsWith('compact') && status === 0),
+            returns(({ label, status }) => label.startsWith('compact') && status === 0),
             at,
             shown,
           ) === 1,
@@ -346,11 +348,11 @@ export const quotaAlarm: Lesson = {
     {
       title: 'There is room again',
       waits: 'the files to be small',
-      when: begins(({ words }) => words.startsWith('alarm')),
+      when: begins(({ label }) => label.startsWith('alarm')),
       camera: { beforeMs: 350, afterMs: 150 },
       text: 'The databases are small now.',
       question: {
-        ask: 'Are writes taken?',
+        prompt: 'Are writes taken?',
         choices: ['Yes, there is room', 'Not before the alarm is disarmed by hand', 'After a restart'],
         right: 1,
       },
@@ -358,7 +360,7 @@ export const quotaAlarm: Lesson = {
       answer: ({ run, at, shown }) =>
         t`The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it has been taken back, and the next put is stored.`,
       assert: {
-        says: 'No put was stored between the refusal and the end of the alarm.',
+        claim: 'No put was stored between the refusal and the end of the alarm.',
         holds: ({ run, shown }) => {
           const first = refused(run, -1);
           return count(run, stored, first, shown) === 1 && first < shown;

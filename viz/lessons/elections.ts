@@ -1,4 +1,4 @@
-/** Lessons on who leads: an election, one that nobody wins, and one that should not have begun. */
+/** Lessons on elections: a normal one, a split vote, and a disruptive one that PreVote prevents. */
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -7,9 +7,9 @@ import {
   between,
   count,
   delivered,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   laneOf,
   leaderAt,
   type Lesson,
@@ -21,7 +21,7 @@ import {
   type Scene,
   stateOf,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
 // --- election
@@ -39,9 +39,9 @@ export const election: Lesson = {
       stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
       text: ({ run, at }) =>
-        t`Three members have started. Each waits for a leader to speak, 1 to 2 seconds, drawn at random. Nobody speaks. The first whose time is up is ${who(run, at)}.`,
+        t`Three members have started. Each waits for a leader to speak, 1 to 2 seconds, drawn at random. Nobody speaks. The first whose time is up is ${laneNameAt(run, at)}.`,
       question: {
-        ask: ({ run, at }) => t`What does ${who(run, at)} do first?`,
+        prompt: ({ run, at }) => t`What does ${laneNameAt(run, at)} do first?`,
         choices: [
           'It raises its term and votes for itself',
           'It asks the others whether they would vote for it, and raises nothing yet',
@@ -51,9 +51,9 @@ export const election: Lesson = {
       },
       reveal: delivered('MsgPreVoteResp'),
       answer: ({ run, at }) =>
-        t`${who(run, at)} asks first: these are pre-votes. Its term stays as it was; somebody who merely lost the connection does no harm that way. The others would vote for it, for they hear no leader either.`,
+        t`${laneNameAt(run, at)} asks first: these are pre-votes. Its term stays as it was; somebody who merely lost the connection does no harm that way. The others would vote for it, for they hear no leader either.`,
       assert: {
-        says: 'No member’s term rose while it asked.',
+        claim: 'No member’s term rose while it asked.',
         holds: ({ run, at, shown }) =>
           count(
             run,
@@ -69,17 +69,17 @@ export const election: Lesson = {
       when: becomes('candidate'),
       camera: { beforeMs: 25, afterMs: 6 },
       text: ({ run, at }) =>
-        t`Now ${who(run, at)} raises the term to ${arg(run, at, 'role', 'term')}, votes for itself, writes both to its disk, and only then asks for votes.`,
+        t`Now ${laneNameAt(run, at)} raises the term to ${arg(run, at, 'role', 'term')}, votes for itself, writes both to its disk, and only then asks for votes.`,
       question: {
-        ask: 'There are three members. How many votes must it have, its own included?',
+        prompt: 'There are three members. How many votes must it have, its own included?',
         choices: ['Three', 'Two', 'One is enough if nobody else stands'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, shown }) =>
-        t`The first vote of another makes two of three: ${who(run, shown)} leads, and does not wait for the third. Two majorities always have a member in common, and nobody votes twice in a term: so a term has one leader at most.`,
+        t`The first vote of another makes two of three: ${laneNameAt(run, shown)} leads, and does not wait for the third. Two majorities always have a member in common, and nobody votes twice in a term: so a term has one leader at most.`,
       assert: {
-        says: 'It leads with the first vote that came back.',
+        claim: 'It leads with the first vote that came back.',
         holds: ({ run, at, shown }) =>
           laneOf(run, at) === laneOf(run, shown) && count(run, delivered('MsgVoteResp'), at, shown) === 1,
       },
@@ -90,9 +90,9 @@ export const election: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 150 },
       text: ({ run, at }) =>
-        t`${who(run, at)} is gone, in the middle of its work. Its heartbeats (small and grey) stop.`,
+        t`${laneNameAt(run, at)} is gone, in the middle of its work. Its heartbeats (small and grey) stop.`,
       question: {
-        ask: 'When do the others act?',
+        prompt: 'When do the others act?',
         choices: [
           'At once: they see that the connection broke',
           'When no heartbeat has come for an election timeout',
@@ -102,9 +102,9 @@ export const election: Lesson = {
       },
       reveal: becomes('preCandidate'),
       answer: ({ run, at, shown }) =>
-        t`${between(run, at, shown)} later ${who(run, shown)} has heard nothing for its whole timeout, and asks. Until then nobody can write: this is the price of a crash.`,
+        t`${between(run, at, shown)} later ${laneNameAt(run, shown)} has heard nothing for its whole timeout, and asks. Until then nobody can write: this is the price of a crash.`,
       assert: {
-        says: 'Between the crash and the first question lies an election timeout: about 1 to 2 s.',
+        claim: 'Between the crash and the first question lies an election timeout: about 1 to 2 s.',
         holds: ({ run, at, shown }) => {
           const ns = nsOf(run, shown) - nsOf(run, at);
           return ns > 850_000_000 && ns < 2_100_000_000;
@@ -117,9 +117,9 @@ export const election: Lesson = {
       when: event('boot'),
       camera: { beforeMs: 200, afterMs: 60 },
       text: ({ run, at }) =>
-        t`There is a new leader in a higher term. ${who(run, at)} starts again with what its disk has: the log, and that it was in term 2.`,
+        t`There is a new leader in a higher term. ${laneNameAt(run, at)} starts again with what its disk has: the log, and that it was in term 2.`,
       question: {
-        ask: 'What is it now?',
+        prompt: 'What is it now?',
         choices: [
           'Leader again: nobody took that from it',
           'A follower, of the new leader as soon as it hears of it',
@@ -129,9 +129,9 @@ export const election: Lesson = {
       },
       reveal: onItsLane(becomes('follower', (run, at) => arg(run, at, 'role', 'leader') > 0)),
       answer: ({ run, shown }) =>
-        t`Everybody starts as a follower. The first message of a higher term, ${arg(run, shown, 'role', 'term')}, tells ${who(run, shown)} that there is a newer leader, and it follows.`,
+        t`Everybody starts as a follower. The first message of a higher term, ${arg(run, shown, 'role', 'term')}, tells ${laneNameAt(run, shown)} that there is a newer leader, and it follows.`,
       assert: {
-        says: 'It follows in a higher term than the one it led in.',
+        claim: 'It follows in a higher term than the one it led in.',
         holds: ({ run, at, shown }) =>
           laneOf(run, at) === laneOf(run, shown) && arg(run, shown, 'role', 'term') > 2,
       },
@@ -164,7 +164,7 @@ export const splitVote: Lesson = {
       camera: { beforeMs: 300, afterMs: 250 },
       text: 'Four members on a slow network: every message takes 0.1 s, as long as the time between two heartbeats. The leader crashes. Before one of the others has told the rest that it stands, another one’s timer may be out, too.',
       question: {
-        ask: 'How many votes does one need now?',
+        prompt: 'How many votes does one need now?',
         choices: ['Two: a majority of the three that are left', 'Three: a majority of four', 'Four'],
         right: 1,
       },
@@ -172,7 +172,7 @@ export const splitVote: Lesson = {
       answer:
         'A majority is one of all members, also of those that are down: three of four. And here all three that are left stand at almost the same time, in the same term.',
       assert: {
-        says: 'Three members stood for election, in one and the same term.',
+        claim: 'Three members stood for election, in one and the same term.',
         holds: (scene) => {
           const all = [...candidatesOf(scene)];
           return all.length === 3 && new Set(all.map((text) => text.split(' in ')[1])).size === 1;
@@ -186,7 +186,7 @@ export const splitVote: Lesson = {
       camera: { beforeMs: 300, afterMs: 20 },
       text: 'Each has voted for itself, and a vote is given once a term: it is on the disk.',
       question: {
-        ask: 'What can come of this term?',
+        prompt: 'What can come of this term?',
         choices: [
           'The one with the longest log wins',
           'Nothing: nobody can have three votes',
@@ -196,9 +196,9 @@ export const splitVote: Lesson = {
       },
       reveal: becomes('follower'),
       answer: ({ run, shown }) =>
-        t`All requests are refused. ${who(run, shown)} sees that it can’t win any more and gives up; the term ends without a leader. That costs time, and no more: nobody was told anything wrong.`,
+        t`All requests are refused. ${laneNameAt(run, shown)} sees that it can’t win any more and gives up; the term ends without a leader. That costs time, and no more: nobody was told anything wrong.`,
       assert: {
-        says: 'Nobody led between the crash and now.',
+        claim: 'Nobody led between the crash and now.',
         holds: ({ run, shown }) => {
           const crash = event('crash')(run, -1);
           return count(run, becomes('leader'), crash, shown) === 0;
@@ -211,9 +211,9 @@ export const splitVote: Lesson = {
       when: becomes('preCandidate'),
       camera: { beforeMs: 300, afterMs: 30 },
       text: ({ run, at }) =>
-        t`Some time later ${who(run, at)} tries again. Nothing about the network has changed.`,
+        t`Some time later ${laneNameAt(run, at)} tries again. Nothing about the network has changed.`,
       question: {
-        ask: 'Why should it go better this time?',
+        prompt: 'Why should it go better this time?',
         choices: [
           'The others have learnt to wait for it',
           'Each draws a new random timeout: this one ran out alone',
@@ -223,9 +223,9 @@ export const splitVote: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`The others still had time left. It asked, was elected and leads ${between(run, at, shown)} later. Ties are broken by chance: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.`,
+        t`The others still had time left. It asked, was elected and leads ${between(run, at, shown)} later. Ties are broken at random: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.`,
       assert: {
-        says: 'In the term that was won only one stood.',
+        claim: 'In the term that was won only one stood.',
         holds: (scene) =>
           candidatesOf(scene).size === 1 && nsOf(scene.run, scene.shown) > nsOf(scene.run, scene.at),
       },
@@ -236,15 +236,15 @@ export const splitVote: Lesson = {
 
 // --- pre vote
 
-/** The follower that is cut off: the first member of the cut's first side. */
+/** Returns the partitioned follower: the first member in the fault's `from` list. */
 function away(run: RunModel): number {
-  const cut = done('cut')(run, -1);
+  const cut = injected('partition')(run, -1);
   const action = JSON.parse(run.trace.text(cut, 0)) as { readonly from: readonly number[] };
   return action.from[0] ?? 0;
 }
 
 const onAway =
-  (find: Find): Find =>
+  (find: EventFinder): EventFinder =>
   (run, after) => {
     for (let at = find(run, after); at >= 0; at = find(run, at)) if (laneOf(run, at) === away(run)) return at;
     return -1;
@@ -266,12 +266,12 @@ export const preVote: Lesson = {
     {
       title: 'Without PreVote: alone',
       waits: 'a follower to be cut off',
-      when: done('cut'),
+      when: injected('partition'),
       camera: { beforeMs: 400, afterMs: 400 },
       text: ({ run }) =>
-        t`Two clusters, one story: the first without PreVote, the second with it. In both, ${nameOf(run, away(run))} is cut off from the other two for 5 s. The leader is on the other side, and has its majority.`,
+        t`Two clusters, one scenario: the first without PreVote, the second with it. In both, ${nameOf(run, away(run))} is cut off from the other two for 5 s. The leader is on the other side, and has its majority.`,
       question: {
-        ask: ({ run }) => t`Without PreVote: what does ${nameOf(run, away(run))} do?`,
+        prompt: ({ run }) => t`Without PreVote: what does ${nameOf(run, away(run))} do?`,
         choices: [
           'It waits quietly',
           'It stands for election at every timeout, and raises its term each time',
@@ -283,7 +283,7 @@ export const preVote: Lesson = {
       answer: ({ run, at, shown }) =>
         t`Again and again. It was in term ${termOf(run, away(run), at)}; now it is in term ${arg(run, shown, 'role', 'term')}. The others know nothing of it.`,
       assert: {
-        says: 'Its term rose by three, while the leader’s did not move.',
+        claim: 'Its term rose by three, while the leader’s did not move.',
         holds: ({ run, at, shown }) => {
           const leader = leaderAt(run, at);
           return (
@@ -300,16 +300,16 @@ export const preVote: Lesson = {
       when: onAway(becomes('preCandidate')),
       camera: { beforeMs: 1800, afterMs: 1200 },
       text: ({ run, at }) =>
-        t`With PreVote, ${who(run, at)} asks first whether the others would vote for it. Nobody answers: the questions are lost.`,
+        t`With PreVote, ${laneNameAt(run, at)} asks first whether the others would vote for it. Nobody answers: the questions are lost.`,
       question: {
-        ask: 'What is its term when the cut heals?',
-        choices: ['As high as without PreVote', 'The same as before the cut', 'None'],
+        prompt: 'What is its term when the partition heals?',
+        choices: ['As high as without PreVote', 'The same as before the partition', 'None'],
         right: 1,
       },
-      reveal: done('heal'),
+      reveal: injected('heal'),
       answer: 'The same. Without a majority that says yes it raises nothing, however long it is alone.',
       assert: {
-        says: 'With PreVote no member changed its term between the cut and its end.',
+        claim: 'With PreVote no member changed its term during the partition.',
         holds: ({ run, at, shown }) =>
           count(
             run,
@@ -321,13 +321,13 @@ export const preVote: Lesson = {
     },
     {
       title: 'Without PreVote: back',
-      waits: 'the cut to heal in the first cluster',
-      when: done('heal'),
+      waits: 'the partition to heal in the first cluster',
+      when: injected('heal'),
       camera: { beforeMs: 500, afterMs: 40 },
       text: ({ run, at }) =>
-        t`The cut heals. Without PreVote, ${nameOf(run, away(run))} hears a heartbeat of term ${termOf(run, reachableLeader(run, at), at)}, lower than its own.`,
+        t`The partition heals. Without PreVote, ${nameOf(run, away(run))} hears a heartbeat of term ${termOf(run, reachableLeader(run, at), at)}, lower than its own.`,
       question: {
-        ask: 'What happens then?',
+        prompt: 'What happens then?',
         choices: [
           'It follows the leader: that one has the majority',
           'It tells the leader of its higher term, and the leader must step down',
@@ -337,21 +337,21 @@ export const preVote: Lesson = {
       },
       reveal: becomes('follower', (run, at) => laneOf(run, at) !== away(run)),
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} hears of a higher term and steps down at once: such is the rule. A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.`,
+        t`${laneNameAt(run, shown)} hears of a higher term and steps down at once: such is the rule. A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.`,
       assert: {
-        says: 'The one who stepped down led until then.',
+        claim: 'The one who stepped down led until then.',
         holds: ({ run, at, shown }) => laneOf(run, shown) === reachableLeader(run, at),
       },
     },
     {
       title: 'With PreVote: back',
       run: 1,
-      waits: 'the cut to heal in the second cluster',
+      waits: 'the partition to heal in the second cluster',
       when: event('deliver', (run, at) => laneOf(run, at) === away(run)),
       camera: { beforeMs: 500, afterMs: 600 },
       text: ({ run }) => t`With PreVote, ${nameOf(run, away(run))} is in the same term as its leader.`,
       question: {
-        ask: 'And now?',
+        prompt: 'And now?',
         choices: ['An election, too', 'It follows, and nothing else happens', 'It must be started again'],
         right: 1,
       },
@@ -359,7 +359,7 @@ export const preVote: Lesson = {
       answer: ({ run, at, shown }) =>
         t`It follows with the first message, and its leader stays. Compare the next ${between(run, at, shown)}: with PreVote the writes go on; without it a leader is gone, and its writers wait.`,
       assert: {
-        says: 'With PreVote the leader stayed and puts were answered; without it the leader stepped down.',
+        claim: 'With PreVote the leader stayed and puts were answered; without it the leader stepped down.',
         holds: (scene) => {
           const { run, at, shown } = scene;
           const answered = returns(({ status, kind }) => status === 0 && kind === 0);
@@ -375,7 +375,7 @@ export const preVote: Lesson = {
   end: 'Everybody who hears a higher term obeys it. PreVote makes sure that only those raise the term who could win (Raft thesis, 9.6).',
 };
 
-/** The leader that the others have: the one who was cut off does not count. */
+/** Returns the leader on the majority side of the partition. */
 function reachableLeader(run: RunModel, at: number): number {
   const found = run.members.find(({ id }) => id !== away(run) && stateOf(run, id, at).role?.role === 3);
   return found?.id ?? 0;
@@ -383,7 +383,7 @@ function reachableLeader(run: RunModel, at: number): number {
 
 function laterStepDowns({ runs }: Scene): number {
   const run = runs[0] as RunModel;
-  const healed = done('heal')(run, -1);
+  const healed = injected('heal')(run, -1);
   return count(
     run,
     becomes('follower', (r, e) => laneOf(r, e) !== away(r)),

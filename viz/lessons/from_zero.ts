@@ -1,7 +1,9 @@
 /**
- * Five lessons for somebody who has never heard of Raft: one thought and one picture a step, on a stage that shows only what has been told so far.
+ * Five lessons for readers who have never heard of Raft. Each step introduces one idea, and the stage shows
+ * only the concepts taught so far.
  *
- * A word of the trade stands between stars where it is explained, and is not used before. Whatever a step says of its run, it asserts.
+ * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step asserts
+ * what it claims about its run.
  */
 import { copyAt, plainCall } from '../drawing/ring.ts';
 import { Role } from '../model/members.ts';
@@ -14,9 +16,9 @@ import {
   begins,
   count,
   delivered,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   itsReturn,
   laneOf,
   leaderAt,
@@ -28,38 +30,38 @@ import {
   sent,
   stateOf,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
-// --- what their steps ask of a run
+// --- Queries on a run
 
 const camera = { beforeMs: 300, afterMs: 100 };
-const asks = (words: string): Find => begins((operation) => plainCall(operation) === words);
+const requests = (call: string): EventFinder => begins((operation) => plainCall(operation) === call);
 const crash = event('crash');
 
-/** The machines whose copy of x is this right after an event. */
+/** Returns the machines whose copy of x equals `value` right after an event. */
 function holders(run: RunModel, at: number, value: number): number[] {
   return run.members.map(({ id }) => id).filter((id) => copyAt(run, id, at) === `x = ${value}`);
 }
 
-/** The moment from which so many machines have this value. */
-function copied(value: number, machines: number): Find {
+/** Finds the apply event after which exactly `machines` machines have `value`. */
+function copied(value: number, machines: number): EventFinder {
   return event('apply', (run, at) => holders(run, at, value).length === machines);
 }
 
-/** When an operation is over and something else has happened, in whichever order. */
-function answeredAnd(find: Find): Find {
+/** Finds the later of two events: the current operation's return, and the event that `find` finds. */
+function returnedAnd(find: EventFinder): EventFinder {
   return (run, at) => (find(run, at) < 0 ? -1 : Math.max(itsReturn(run, at), find(run, at)));
 }
 
-/** The machine that the client of an operation turned to. */
-function asked(run: RunModel, invoke: number): number {
+/** Returns the machine that an operation's request was sent to. */
+function requestTarget(run: RunModel, invoke: number): number {
   return arg(run, event('requestSend')(run, invoke), 'requestSend', 'to');
 }
 
-/** The smaller side of the run's cut. */
+/** Returns the minority side of the run's partition. */
 function cutOff(run: RunModel): readonly number[] {
-  return (JSON.parse(run.trace.text(done('cut')(run, -1), 0)) as { readonly from: readonly number[] }).from;
+  return (JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] }).from;
 }
 
 const away = (run: RunModel): number => cutOff(run)[0] ?? 0;
@@ -68,7 +70,7 @@ const names = (run: RunModel, lanes: readonly number[]): string =>
 const alive = (run: RunModel, at: number): number =>
   run.members.filter(({ id }) => stateOf(run, id, at).gap?.kind !== 'down').length;
 const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
-const isAnswered = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
+const succeeded = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
 
 // --- why agree at all?
 
@@ -82,18 +84,18 @@ const agree: Lesson = {
     {
       title: 'One number',
       waits: 'somebody to store a number',
-      when: asks('put x = 1'),
+      when: requests('put x = 1'),
       camera,
       text: 'The circles n1 to n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
       question: {
-        ask: 'Which machines will have it?',
+        prompt: 'Which machines will have it?',
         choices: ['Only that one', 'All three', 'None of them'],
         right: 1,
       },
       reveal: copied(1, 3),
       answer: 'The dots are *messages*: they carry x to all three. Each now has its own *copy*.',
       assert: {
-        says: 'No machine had the number before. All three have it now.',
+        claim: 'No machine had the number before. All three have it now.',
         holds: ({ run, at, shown }) =>
           run.members.length === 3 && holders(run, at, 1).length === 0 && holders(run, shown, 1).length === 3,
       },
@@ -101,22 +103,22 @@ const agree: Lesson = {
     {
       title: 'A machine is cut off',
       waits: 'the next number',
-      when: asks('put x = 2'),
+      when: requests('put x = 2'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run }) =>
         t`The *network* (the lines) breaks: ${names(run, cutOff(run))} is cut off from the others. Now c1 puts x = 2.`,
       question: {
-        ask: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
+        prompt: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
         choices: ['x = 1', 'x = 2', 'It forgets x'],
         right: 0,
       },
-      reveal: answeredAnd(copied(2, 2)),
+      reveal: returnedAnd(copied(2, 2)),
       answer: ({ run }) =>
         t`Two copies say 2, and c1 hears “done”. But ${nameOf(run, away(run))} still says 1.`,
       assert: {
-        says: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
+        claim: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
         holds: ({ run, at, shown }) =>
-          isAnswered(run, at) &&
+          succeeded(run, at) &&
           holders(run, shown, 2).length === 2 &&
           holders(run, shown, 1).join() === cutOff(run).join(),
       },
@@ -124,18 +126,18 @@ const agree: Lesson = {
     {
       title: 'A second client',
       waits: 'a second client',
-      when: asks('get x, quickly'),
+      when: requests('get x, quickly'),
       camera,
       text: ({ run }) =>
         t`c2 asks ${nameOf(run, away(run))}: *get* x, quickly. That means: “tell me x, without asking the others”.`,
-      question: { ask: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
+      question: { prompt: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
       reveal: itsReturn,
       answer: 'c1 has stored 2, but c2 hears 1. If x counts free seats on a plane, that is a problem.',
       assert: {
-        says: 'c2 asked the machine that is cut off, and heard 1 after 2 was stored.',
+        claim: 'c2 asked the machine that is cut off, and heard 1 after 2 was stored.',
         holds: ({ run, at }) =>
-          who(run, at) === 'c2' &&
-          asked(run, at) === away(run) &&
+          laneNameAt(run, at) === 'c2' &&
+          requestTarget(run, at) === away(run) &&
           operationOf(run, at)?.result === 'x = 1' &&
           holders(run, at, 2).length === 2,
       },
@@ -156,42 +158,42 @@ const oneDies: Lesson = {
     {
       title: 'One of three',
       waits: 'one of three to stop',
-      when: asks('put x = 2'),
+      when: requests('put x = 2'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run }) =>
-        t`${who(run, crash(run, -1))} *dies*: it stops, as when the power fails. c1 puts x = 2.`,
+        t`${laneNameAt(run, crash(run, -1))} *dies*: it stops, as when the power fails. c1 puts x = 2.`,
       question: {
-        ask: 'What happens?',
+        prompt: 'What happens?',
         choices: ['The others wait for it', 'The two store it', 'They refuse it'],
         right: 1,
       },
-      reveal: answeredAnd(copied(2, 2)),
+      reveal: returnedAnd(copied(2, 2)),
       answer: 'Two of three are enough: c1 hears “done”.',
       assert: {
-        says: 'All three had 1. With one of them dead, two stored 2 and c1 heard “done”.',
+        claim: 'All three had 1. With one of them dead, two stored 2 and c1 heard “done”.',
         holds: ({ run, at, shown }) =>
           holders(run, at, 1).length === 3 &&
           [at, shown].every((each) => alive(run, each) === 2) &&
           holders(run, shown, 2).length === 2 &&
-          isAnswered(run, at),
+          succeeded(run, at),
       },
     },
     {
       title: 'It comes back',
       waits: 'the machine to start again',
-      // At the boot itself the stage still shows it dead.
+      // At the boot event itself, the stage still shows the machine as down.
       when: thereafter(event('boot'), onItsLane(event('syncDone'))),
       camera,
-      text: ({ run, at }) => t`${who(run, at)} starts again with its old copy, x = 1.`,
+      text: ({ run, at }) => t`${laneNameAt(run, at)} starts again with its old copy, x = 1.`,
       question: {
-        ask: 'What will the copies say?',
+        prompt: 'What will the copies say?',
         choices: ['All say 1', 'All say 2', 'They still differ'],
         right: 1,
       },
       reveal: copied(2, 3),
-      answer: ({ run, at }) => t`${who(run, at)} is sent what it has missed.`,
+      answer: ({ run, at }) => t`${laneNameAt(run, at)} is sent what it has missed.`,
       assert: {
-        says: 'It came back with 1. Now all three have 2, and no client asked for anything.',
+        claim: 'It came back with 1. Now all three have 2, and no client asked for anything.',
         holds: ({ run, at, shown }) =>
           holders(run, at, 1).includes(laneOf(run, at)) &&
           holders(run, shown, 2).length === 3 &&
@@ -217,17 +219,17 @@ const leader: Lesson = {
       when: becomes('candidate'),
       camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
-        t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${who(run, at)} ends first: it becomes a *candidate*.`,
+        t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${laneNameAt(run, at)} ends first: it becomes a *candidate*.`,
       question: {
-        ask: 'How does it get to lead?',
+        prompt: 'How does it get to lead?',
         choices: ['Being first is enough', 'It asks the others', 'A client chooses it'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, at }) =>
-        t`It asks for *votes*: this is an *election*. With two of three, its own included, ${who(run, at)} leads.`,
+        t`It asks for *votes*: this is an *election*. With two of three, its own included, ${laneNameAt(run, at)} leads.`,
       assert: {
-        says: 'Nobody led before. The first candidate leads after one vote of another machine.',
+        claim: 'Nobody led before. The first candidate leads after one vote of another machine.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === 0 &&
           laneOf(run, shown) === laneOf(run, at) &&
@@ -240,17 +242,17 @@ const leader: Lesson = {
       when: crash,
       camera: { ...camera, beforeMs: 700 },
       text: ({ run, at }) =>
-        t`The leader keeps saying “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${who(run, at)}, the leader, dies.`,
+        t`The leader keeps saying “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${laneNameAt(run, at)}, the leader, dies.`,
       question: {
-        ask: 'How do the followers find out?',
+        prompt: 'How do the followers find out?',
         choices: ['It says goodbye', 'A timer ends', 'A client tells them'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, shown }) =>
-        t`No heartbeat comes, so a timer ends. ${who(run, shown)} wins a new election.`,
+        t`No heartbeat comes, so a timer ends. ${laneNameAt(run, shown)} wins a new election.`,
       assert: {
-        says: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
+        claim: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at - 2) === laneOf(run, at) &&
           count(
@@ -277,21 +279,21 @@ const term: Lesson = {
   steps: [
     {
       title: 'Elections are counted',
-      waits: 'the leader to stand still',
+      waits: 'the leader to pause',
       when: event('pause'),
       camera: { ...camera, beforeMs: 600 },
       text: ({ run, at }) =>
-        t`Each election has a number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off and *paused*, like a closed laptop.`,
+        t`Each election has a number: its *term*. ${laneNameAt(run, at)} leads in term 2. Now it is cut off and *paused*, like a closed laptop.`,
       question: {
-        ask: 'Which term will the next leader have?',
+        prompt: 'Which term will the next leader have?',
         choices: ['Term 1', 'Term 2', 'Term 3'],
         right: 2,
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`A candidate counts one up: ${who(run, shown)} leads in term 3. ${who(run, at)} knows nothing of it.`,
+        t`A candidate counts one up: ${laneNameAt(run, shown)} leads in term 3. ${laneNameAt(run, at)} knows nothing of it.`,
       assert: {
-        says: 'The paused leader is still in term 2. Another machine leads in term 3.',
+        claim: 'The paused leader is still in term 2. Another machine leads in term 3.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === laneOf(run, at) &&
           away(run) === laneOf(run, at) &&
@@ -303,12 +305,12 @@ const term: Lesson = {
     {
       title: 'Two leaders?',
       waits: 'the old leader to go on',
-      when: done('heal'),
+      when: injected('heal'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run, at }) =>
         t`${nameOf(run, away(run))} is back, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too.`,
       question: {
-        ask: 'Who gives way?',
+        prompt: 'Who gives way?',
         choices: [
           ({ run }) => t`${nameOf(run, away(run))} (term 2)`,
           ({ run, at }) => t`${nameOf(run, leaderAt(run, at))} (term 3)`,
@@ -317,9 +319,9 @@ const term: Lesson = {
         right: 0,
       },
       reveal: becomes('follower'),
-      answer: ({ run, shown }) => t`${who(run, shown)} sees term 3 in a message, and becomes a follower.`,
+      answer: ({ run, shown }) => t`${laneNameAt(run, shown)} sees term 3 in a message, and becomes a follower.`,
       assert: {
-        says: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
+        claim: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
         holds: ({ run, at, shown }) =>
           run.members.filter(({ id }) => stateOf(run, id, at).role?.role === Role.leader).length === 2 &&
           laneOf(run, shown) === away(run) &&
@@ -344,50 +346,50 @@ const majority: Lesson = {
     {
       title: 'Five machines',
       waits: 'two machines to die',
-      when: asks('put x = 1'),
+      when: requests('put x = 1'),
       camera: { ...camera, beforeMs: 500 },
       text: 'Now there are five machines, and two die. c1 puts x = 1.',
       question: {
-        ask: 'Will c1 hear “done”?',
+        prompt: 'Will c1 hear “done”?',
         choices: ['Yes: three are enough', 'No: four are needed', 'No: all five are needed'],
         right: 0,
       },
-      reveal: answeredAnd(copied(1, 3)),
+      reveal: returnedAnd(copied(1, 3)),
       answer:
         'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five.',
       assert: {
-        says: 'Three of five machines were alive. They stored it, and c1 heard “done”.',
+        claim: 'Three of five machines were alive. They stored it, and c1 heard “done”.',
         holds: ({ run, at, shown }) =>
           run.members.length === 5 &&
           alive(run, shown) === 3 &&
-          asked(run, at) === leaderAt(run, at) &&
+          requestTarget(run, at) === leaderAt(run, at) &&
           holders(run, shown, 1).length === 3 &&
-          isAnswered(run, at),
+          succeeded(run, at),
       },
     },
     {
       title: 'Two here, three there',
       waits: 'the network to break',
-      when: asks('put x = 2'),
+      when: requests('put x = 2'),
       camera,
       text: ({ run, at }) =>
-        t`All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, asked(run, at))}, the leader: put x = 2.`,
+        t`All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, requestTarget(run, at))}, the leader: put x = 2.`,
       question: {
-        ask: 'Will c1 hear “done” this time?',
+        prompt: 'Will c1 hear “done” this time?',
         choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No: two are too few'],
         right: 2,
       },
-      reveal: answeredAnd(becomes('leader')),
+      reveal: returnedAnd(becomes('leader')),
       answer: ({ run, shown }) =>
         t`Two of five are no majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
-        says: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
+        claim: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>
           alive(run, at) === 5 &&
           cutOff(run).length === 2 &&
-          cutOff(run).includes(asked(run, at)) &&
-          asked(run, at) === leaderAt(run, at) &&
-          !isAnswered(run, at) &&
+          cutOff(run).includes(requestTarget(run, at)) &&
+          requestTarget(run, at) === leaderAt(run, at) &&
+          !succeeded(run, at) &&
           holders(run, shown, 1).length === 5 &&
           ![0, ...cutOff(run)].includes(leaderAt(run, shown)),
       },
@@ -395,11 +397,11 @@ const majority: Lesson = {
     {
       title: 'Together again',
       waits: 'the network to be whole',
-      when: done('heal'),
+      when: injected('heal'),
       camera: { ...camera, beforeMs: 1200 },
       text: 'c2 has asked the new leader: put x = 3, and has heard “done”. Now the network is whole again.',
       question: {
-        ask: 'What will the five copies say?',
+        prompt: 'What will the five copies say?',
         choices: ['All say 2', 'All say 3', 'Two say 2, three say 3'],
         right: 1,
       },
@@ -407,13 +409,13 @@ const majority: Lesson = {
       answer:
         'What a majority has stored stays. Five machines cannot make two groups of three, so only one side can ever go on. That is why there are never two truths.',
       assert: {
-        says: 'c2 heard “done” for x = 3. All five have 3 now, and no copy ever said 2.',
+        claim: 'c2 heard “done” for x = 3. All five have 3 now, and no copy ever said 2.',
         holds: ({ run, at, shown }) => {
-          const put = asks('put x = 3')(run, -1);
+          const put = requests('put x = 3')(run, -1);
           return (
-            who(run, put) === 'c2' &&
-            asked(run, put) === leaderAt(run, put) &&
-            isAnswered(run, put) &&
+            laneNameAt(run, put) === 'c2' &&
+            requestTarget(run, put) === leaderAt(run, put) &&
+            succeeded(run, put) &&
             itsReturn(run, put) < at &&
             holders(run, shown, 3).length === 5 &&
             run.members.every(({ id }) => stateOf(run, id, shown).revision === 3)

@@ -1,118 +1,130 @@
 /**
- * What a lesson is made of. A step waits for an event of a real run, asks what will happen, and shows the event that answers. Events are not
- * numbered but found, by small functions that can be put together: `onItsLane(becomes('follower'))`. So a lesson that does not fit its run
- * says so (`walk`), and a test takes every lesson through its runs.
+ * The lesson format. Each step waits for an event in a real run, asks what will happen next, and then reveals
+ * the event that shows it.
+ *
+ * Steps locate events with composable finders, such as `onItsLane(becomes('follower'))`, not by index.
+ * `resolveScenes` throws if a lesson no longer matches its run, and a test checks every lesson.
  */
-import { durationText } from '../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
-import type { Plain } from '../drawing/ring.ts';
+import type { BeginnerLevel } from '../drawing/ring.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translated } from '../model/text.ts';
 
-/** Finds an event of a run after another one; -1 if it never comes. */
-export type Find = (run: RunModel, after: number) => number;
+/** Returns the first matching event after the event `after`, or -1. */
+export type EventFinder = (run: RunModel, after: number) => number;
 
-/** What a step speaks of: its run, the event it waited for, and the one that answers its question. */
+/**
+ * A step resolved against its run. `at` is the event that it waits for, and `shown` the event that it
+ * reveals.
+ */
 export interface Scene {
   readonly run: RunModel;
   readonly at: number;
   readonly shown: number;
-  /** Every run of the lesson, for steps that compare. */
+  /** All of the lesson's runs, for steps that compare them. */
   readonly runs: readonly RunModel[];
 }
 
-/** A text for people, or one that names the members of this run. Plain texts of a lesson are English, and translated when they are shown. */
-export type Words = string | ((scene: Scene) => string);
+/**
+ * Lesson text. A string is English and is translated when shown. A function can include values from the run.
+ */
+export type LessonText = string | ((scene: Scene) => string);
 
 interface LessonRun {
-  /** "with PreVote": where a lesson has several. */
+  /** Distinguishes the runs of a lesson, such as "with PreVote". */
   readonly name: string;
   readonly scenario: string;
   readonly seed: string;
   readonly bugs?: readonly string[];
 }
 
-/** Which stretch of time is in view: so many ms before the event that was waited for, and after the last one that may be seen. */
+/** The time window: from `beforeMs` before the awaited event to `afterMs` after the last visible one. */
 interface Camera {
   readonly beforeMs: number;
   readonly afterMs: number;
 }
 
 interface Question {
-  readonly ask: Words;
-  readonly choices: readonly Words[];
-  /** Index of the right one. */
+  readonly prompt: LessonText;
+  readonly choices: readonly LessonText[];
+  /** The index of the correct choice. */
   readonly right: number;
 }
 
 export interface LessonStep {
   readonly title: string;
-  /** Index of the run it is about; absent: the first. */
+  /** The index of the step's run. Default: 0. */
   readonly run?: number;
-  /** What it waits for, in words: "a timer runs out". */
+  /** Completes "Waiting for ...", such as "the leader to crash". */
   readonly waits: string;
-  readonly when: Find;
-  /** That event would tell the answer: it is hidden, too. */
+  readonly when: EventFinder;
+  /** Also hides the awaited event, because it would give away the answer. */
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
-  /** The situation, with everything after `when` still hidden. */
-  readonly text: Words;
+  /** Describes the situation. Events after `when` are still hidden. */
+  readonly text: LessonText;
   readonly question: Question;
-  /** The event that answers; what comes after it stays hidden. */
-  readonly reveal: Find;
-  /** What the run shows, and why. */
-  readonly answer: Words;
-  /** What must be so in the run, or the text is wrong. */
-  readonly assert: { readonly says: Words; readonly holds: (scene: Scene) => boolean };
+  /** Finds the event that answers the question. Later events stay hidden. */
+  readonly reveal: EventFinder;
+  /** Explains what happened. */
+  readonly answer: LessonText;
+  /** A claim about the run that the step's text depends on, and its check. */
+  readonly assert: { readonly claim: LessonText; readonly holds: (scene: Scene) => boolean };
 }
 
-/** Data: runs that anybody can make again, and what to look at in them. */
+/** A lesson: reproducible runs, and the steps that walk through them. */
 export interface Lesson {
-  /** In links: lower-case words joined by '-'. */
+  /** The kebab-case id used in URLs. */
   readonly id: string;
   readonly title: string;
-  /** What one knows afterwards, in a sentence. */
+  /** One sentence on what the lesson teaches. */
   readonly summary: string;
-  /** For beginners: it opens on a stage that shows no more than this, and without the tools of the page. */
-  readonly plain?: Plain;
+  /**
+   * Marks a beginner lesson. It opens on a simplified stage at this level, with the viewer's tools hidden.
+   */
+  readonly plain?: BeginnerLevel;
   readonly runs: readonly LessonRun[];
-  /** The second run is shown with the first, on the same time. */
+  /** Shows the first two runs together, on one time axis. */
   readonly sideBySide?: boolean;
   readonly steps: readonly LessonStep[];
-  /** What to remember. */
+  /** The closing summary. */
   readonly end: string;
 }
 
-/** A step of a lesson that does not fit its run: the lesson is wrong, or the run is another. */
+/** Thrown when a lesson's step does not match its run. */
 export class LessonError extends Error {
   override readonly name = 'LessonError';
 }
 
-/** Where every step of a lesson happens in its runs: each waits for something after what the step before showed. */
-export function walk(lesson: Lesson, runs: readonly RunModel[]): readonly Scene[] {
+/**
+ * Finds each step's events. A step searches from the event that the previous step revealed in the same run.
+ */
+export function resolveScenes(lesson: Lesson, runs: readonly RunModel[]): readonly Scene[] {
   const seen = new Map<number, number>();
   return lesson.steps.map(({ title, run: number = 0, when, waits, reveal }) => {
     const run = runs[number];
     if (run === undefined) throw new LessonError(`lesson ${lesson.id}: there is no run ${number}`);
     const at = when(run, seen.get(number) ?? -1);
-    if (at < 0) throw new LessonError(`lesson ${lesson.id}, "${title}": it waits in vain: ${waits}`);
+    if (at < 0) throw new LessonError(`lesson ${lesson.id}, "${title}": the awaited event never occurs: ${waits}`);
     const shown = reveal(run, at);
     if (shown < 0)
-      throw new LessonError(`lesson ${lesson.id}, "${title}": the event that answers never comes`);
+      throw new LessonError(`lesson ${lesson.id}, "${title}": the event to reveal never occurs`);
     seen.set(number, shown);
     return { run, at, shown, runs };
   });
 }
 
-/** So that the event itself has happened. */
+/** A margin that includes the event itself. */
 const afterNs = 1_000_000;
 
 /**
- * Where each run of a lesson is left, in virtual ns: just behind what was shown of it last, and before its load's end, where a run is
- * healed and judged but a live one goes on.
+ * Returns the virtual time, in ns, from which each run can continue live. That is just after its last
+ * revealed event, but before the workload ends, because a recorded run enters its recovery phase there and a
+ * live run does not.
  */
 export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: readonly Scene[]): number[] {
   return runs.map((_, at) => {
@@ -123,17 +135,17 @@ export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: re
   });
 }
 
-export function say(words: Words, scene: Scene): string {
-  return typeof words === 'string' ? translated(words) : words(scene);
+export function renderText(text: LessonText, scene: Scene): string {
+  return typeof text === 'string' ? translated(text) : text(scene);
 }
 
-// --- finding events
+// --- Event finders
 
-type Where = (run: RunModel, event: number) => boolean;
-const always: Where = () => true;
+type EventPredicate = (run: RunModel, event: number) => boolean;
+const always: EventPredicate = () => true;
 
-/** The first event of a kind (for which `where` holds) after another one. */
-export function event(kind: KindName, where: Where = always): Find {
+/** Finds the next event of a kind that satisfies `where`. */
+export function event(kind: KindName, where: EventPredicate = always): EventFinder {
   const number = Kind[kind];
   return (run, after) => {
     const { trace } = run;
@@ -143,34 +155,37 @@ export function event(kind: KindName, where: Where = always): Find {
   };
 }
 
-/** One after the other (not named `then`: a module with that export is taken for a promise): the event that `second` finds after the one that `first` finds. */
-export function thereafter(first: Find, second: Find): Find {
+/**
+ * Applies `second` from the event that `first` finds. It is not named `then`, because `await import()` would
+ * treat the module as a Promise.
+ */
+export function thereafter(first: EventFinder, second: EventFinder): EventFinder {
   return (run, after) => {
     const at = first(run, after);
     return at < 0 ? -1 : second(run, at);
   };
 }
 
-/** The same event again, where what there is to see is in view already. */
-export const itself: Find = (_, after) => after;
+/** Finds the starting event itself. */
+export const itself: EventFinder = (_, after) => after;
 
-/** A named argument of an event. */
+/** Returns an event's argument by name. */
 export function arg(run: RunModel, at: number, kind: KindName, name: string): number {
   return run.trace.arg(at, argument(kind, name));
 }
 
-/** A member takes a role. */
-export function becomes(role: RoleName, where: Where = always): Find {
+/** Finds a member changing to `role`. */
+export function becomes(role: RoleName, where: EventPredicate = always): EventFinder {
   const number = roleNames.indexOf(role);
   return event('role', (run, at) => arg(run, at, 'role', 'role') === number && where(run, at));
 }
 
-/** A raft message leaves. */
-export function sent(type: MessageTypeName, where: Where = always): Find {
+/** Finds the send of a Raft message. */
+export function sent(type: MessageTypeName, where: EventPredicate = always): EventFinder {
   return event('send', (run, at) => isType(run, at, 'send', type) && where(run, at));
 }
 
-export function delivered(type: MessageTypeName, where: Where = always): Find {
+export function delivered(type: MessageTypeName, where: EventPredicate = always): EventFinder {
   return event('deliver', (run, at) => isType(run, at, 'deliver', type) && where(run, at));
 }
 
@@ -178,23 +193,23 @@ function isType(run: RunModel, at: number, kind: 'send' | 'deliver', type: Messa
   return arg(run, at, kind, 'type') === messageTypeNames.indexOf(type);
 }
 
-/** The world does something of this kind to the cluster. */
-export function done(
+/** Finds an injected fault of this kind. */
+export function injected(
   kind: string,
   where: (action: Readonly<Record<string, unknown>>) => boolean = () => true,
-): Find {
+): EventFinder {
   return event('fault', (run, at) => {
     const action = JSON.parse(run.trace.text(at, 0)) as Readonly<Record<string, unknown>>;
     return action['kind'] === kind && where(action);
   });
 }
 
-/** A client's operation begins, or returns. */
-export function begins(where: (operation: Operation) => boolean): Find {
+/** Finds the invocation of a matching operation. */
+export function begins(where: (operation: Operation) => boolean): EventFinder {
   return event('invoke', (run, at) => holdsOf(run, at, 'invoke', where));
 }
 
-export function returns(where: (operation: Operation) => boolean): Find {
+export function returns(where: (operation: Operation) => boolean): EventFinder {
   return event('return', (run, at) => holdsOf(run, at, 'return', where));
 }
 
@@ -208,14 +223,14 @@ function holdsOf(
   return operation !== undefined && where(operation);
 }
 
-/** The return of the operation whose invocation it stands at. */
-export const itsReturn: Find = (run, after) => {
+/** Starting at an invocation, finds that operation's return. */
+export const itsReturn: EventFinder = (run, after) => {
   const operation = run.operations.byId(arg(run, after, 'invoke', 'operation'));
   return operation?.returnEvent ?? -1;
 };
 
-/** On the lane of the event that it begins at. */
-export function onItsLane(find: Find): Find {
+/** Restricts `find` to the lane of the starting event. */
+export function onItsLane(find: EventFinder): EventFinder {
   return (run, after) => {
     const lane = run.trace.lanes[after];
     for (let at = find(run, after); at >= 0; at = find(run, at)) if (run.trace.lanes[at] === lane) return at;
@@ -223,8 +238,8 @@ export function onItsLane(find: Find): Find {
   };
 }
 
-/** The first return of an operation that comes at least so many ms later. */
-export function returnsLater(ms: number): Find {
+/** Finds the first operation that returns at least `ms` later. */
+export function returnsLater(ms: number): EventFinder {
   return (run, after) => {
     const { timesNs } = run.trace;
     const fromNs = (timesNs[after] as number) + ms * 1e6;
@@ -232,10 +247,10 @@ export function returnsLater(ms: number): Find {
   };
 }
 
-// --- what a step tells of its run
+// --- Values for lesson text
 
-/** Name of the lane that an event is on. */
-export function who(run: RunModel, at: number): string {
+/** Returns the name of an event's lane. */
+export function laneNameAt(run: RunModel, at: number): string {
   return nameOf(run, run.trace.lanes[at] as number);
 }
 
@@ -251,18 +266,18 @@ export function nsOf(run: RunModel, at: number): number {
   return run.trace.timesNs[at] as number;
 }
 
-/** "1.2 s": between two events. */
+/** Formats the time between two events, such as "1.2 s". */
 export function between(run: RunModel, first: number, last: number): string {
-  return durationText(nsOf(run, last) - nsOf(run, first));
+  return formatShortDuration(nsOf(run, last) - nsOf(run, first));
 }
 
-/** What the trace says of a member right after an event. */
+/** Returns a member's state right after an event. */
 export function stateOf(run: RunModel, lane: number, at: number): MemberState {
   return memberStateAt(run.trace, run.lives.get(lane), run.progress.get(lane), at);
 }
 
-/** How often something happened after one event, up to another (both may be it). */
-export function count(run: RunModel, find: Find, after: number, last: number): number {
+/** Counts the events that `find` matches in the range (after, last]. */
+export function count(run: RunModel, find: EventFinder, after: number, last: number): number {
   let found = 0;
   for (let at = find(run, after); at >= 0 && at <= last; at = find(run, at)) found++;
   return found;
@@ -273,7 +288,7 @@ export function operationOf(run: RunModel, at: number): Operation | undefined {
   return run.operations.byId(run.trace.arg(at, argument('invoke', 'operation')));
 }
 
-/** The member that is leader of the highest term right after an event; 0 if nobody is. */
+/** Returns the running leader with the highest term right after an event, or 0 if there is none. */
 export function leaderAt(run: RunModel, at: number): number {
   let leader = 0;
   let term = -1;
@@ -286,7 +301,7 @@ export function leaderAt(run: RunModel, at: number): number {
   return leader;
 }
 
-/** The last event of a kind on a lane before another; -1 for none. */
+/** Returns the last event of a kind on a lane before the event `before`, or -1. */
 export function lastBefore(run: RunModel, kind: KindName, lane: number, before: number): number {
   const number = Kind[kind];
   for (let at = before - 1; at >= 0; at--)
@@ -294,24 +309,27 @@ export function lastBefore(run: RunModel, kind: KindName, lane: number, before: 
   return -1;
 }
 
-/** The words after `#` that open one of a lesson's runs live, at this virtual time. */
+/** Returns the URL fragment that opens a lesson's run live at this virtual time. */
 export function runAddress({ scenario, seed, bugs }: Lesson['runs'][number], atNs: number): string {
-  const words = new URLSearchParams({
+  const params = new URLSearchParams({
     live: 'on',
     scenario,
     seed,
     at: String(atNs),
     ...(bugs === undefined ? {} : { bugs: bugs.join(',') }),
   });
-  return `#${words.toString()}`;
+  return `#${params.toString()}`;
 }
 
-/** The same run on the command line. */
+/** Returns the command that reproduces a lesson's run. */
 export function runCommand({ scenario, seed, bugs }: Lesson['runs'][number]): string {
   return `npx detcd run ${scenario} --seed ${seed}${bugs === undefined ? '' : ` --bug ${bugs.join(',')}`}`;
 }
 
-/** The order in which a step shows its choices: turned by its title, so that it is the same for all, and tells nothing. */
+/**
+ * Returns the display order of a step's choices. It is rotated by a hash of the title, so it is stable but
+ * gives no hint.
+ */
 export function choiceOrder({ title, question: { choices } }: LessonStep): number[] {
   const turn = title.split('').reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 65_521, 0);
   return choices.map((_, place) => (place + turn) % choices.length);

@@ -1,4 +1,4 @@
-/** Lessons on the log: how an entry is committed, and two ways to lose one that seemed to be. */
+/** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -10,9 +10,9 @@ import {
   between,
   count,
   delivered,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   itsReturn,
   laneOf,
   lastBefore,
@@ -25,15 +25,15 @@ import {
   sent,
   stateOf,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
 // --- replication
 
 const isPut = ({ kind }: { readonly kind: number }): boolean => kind === 0;
-/** The leader knows that something is committed. */
-const leaderCommits: Find = event('commit', (run, at) => leaderAt(run, at) === laneOf(run, at));
-const followerCommits: Find = event('commit', (run, at) => leaderAt(run, at) !== laneOf(run, at));
+/** Finds the leader advancing its commit index. */
+const leaderCommits: EventFinder = event('commit', (run, at) => leaderAt(run, at) === laneOf(run, at));
+const followerCommits: EventFinder = event('commit', (run, at) => leaderAt(run, at) !== laneOf(run, at));
 const carriesEntries = sent('MsgApp', (run, at) => arg(run, at, 'send', 'entries') > 0);
 
 export const replication: Lesson = {
@@ -50,7 +50,7 @@ export const replication: Lesson = {
       camera: { beforeMs: 15, afterMs: 12 },
       text: 'A client asks some member to put a value; whoever is asked passes it on to the leader, which appends an entry to its log. The entry must come to the others’ logs, and to disks.',
       question: {
-        ask: 'What does the leader do first?',
+        prompt: 'What does the leader do first?',
         choices: [
           'It syncs the entry to its own disk, then sends it',
           'It sends it to the others while its own disk still works',
@@ -60,9 +60,9 @@ export const replication: Lesson = {
       },
       reveal: carriesEntries,
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} sends at once; its own disk is one of three, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
+        t`${laneNameAt(run, shown)} sends at once; its own disk is one of three, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
       assert: {
-        says: 'The append left before the leader’s disk was done.',
+        claim: 'The append left before the leader’s disk was done.',
         holds: ({ run, shown }) => {
           const starts = event('syncStart', (r, e) => laneOf(r, e) === laneOf(run, shown));
           const near = starts(run, shown - 12);
@@ -78,7 +78,7 @@ export const replication: Lesson = {
       camera: { beforeMs: 40, afterMs: 6 },
       text: 'One of the two followers has the entry on its disk and says so. The other one’s answer has not come yet.',
       question: {
-        ask: 'What does the leader know now?',
+        prompt: 'What does the leader know now?',
         choices: [
           'The entry is committed: two of three have it',
           'Nothing yet: it needs all answers',
@@ -88,9 +88,9 @@ export const replication: Lesson = {
       },
       reveal: (run, at) => leaderCommits(run, at - 6),
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
+        t`${laneNameAt(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
       assert: {
-        says: 'One answer was enough.',
+        claim: 'One answer was enough.',
         holds: ({ run, at, shown }) =>
           laneOf(run, at) === laneOf(run, shown) && run.trace.timesNs[at] === run.trace.timesNs[shown],
       },
@@ -102,7 +102,7 @@ export const replication: Lesson = {
       camera: { beforeMs: 60, afterMs: 6 },
       text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
       question: {
-        ask: 'How do they learn it?',
+        prompt: 'How do they learn it?',
         choices: [
           'From the next message of the leader: each carries its commit index',
           'They ask each other and count',
@@ -112,9 +112,9 @@ export const replication: Lesson = {
       },
       reveal: followerCommits,
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
+        t`${laneNameAt(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
       assert: {
-        says: 'The follower knew it after the leader, never before.',
+        claim: 'The follower knew it after the leader, never before.',
         holds: ({ run, shown }) => {
           const leader = leaderAt(run, shown);
           const { commit } = stateOf(run, leader, shown);
@@ -124,20 +124,20 @@ export const replication: Lesson = {
     },
     {
       title: 'One is cut off',
-      waits: 'a cut',
-      when: done('cut'),
+      waits: 'a partition',
+      when: injected('partition'),
       camera: { beforeMs: 60, afterMs: 20 },
       text: 'A follower is cut off from the other two.',
       question: {
-        ask: 'What becomes of the next put?',
+        prompt: 'What becomes of the next put?',
         choices: ['It waits until all are back', 'It is answered as before', 'It is refused'],
         right: 1,
       },
       reveal: thereafter(begins(isPut), itsReturn),
       answer: ({ run, shown }) =>
-        t`It is done: two of three are a majority. The leader goes on sending to the third, and its messages are lost. ${who(run, shown)} notices nothing.`,
+        t`It is done: two of three are a majority. The leader goes on sending to the third, and its messages are lost. ${laneNameAt(run, shown)} notices nothing.`,
       assert: {
-        says: 'The put was acknowledged, and the member that is cut off does not know of it.',
+        claim: 'The put was acknowledged, and the member that is cut off does not know of it.',
         holds: ({ run, shown }) => {
           const states = run.members.map(({ id }) => stateOf(run, id, shown).commit);
           return run.trace.arg(shown, 1) === 0 && Math.min(...states) < Math.max(...states);
@@ -145,13 +145,13 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'The cut is over',
-      waits: 'the cut to heal',
-      when: done('heal'),
+      title: 'The partition is over',
+      waits: 'the partition to heal',
+      when: injected('heal'),
       camera: { beforeMs: 60, afterMs: 20 },
-      text: 'The cut heals. The follower lacks the entries of the last 0.7 s.',
+      text: 'The partition heals. The follower lacks the entries of the last 0.7 s.',
       question: {
-        ask: 'Who finds out what it lacks?',
+        prompt: 'Who finds out what it lacks?',
         choices: [
           'The follower: it asks for what is missing',
           'The leader: a message that does not fit is refused, with a hint where to go on from',
@@ -164,15 +164,15 @@ export const replication: Lesson = {
         onItsLane(event('append')),
       ),
       answer: ({ run, at, shown }) =>
-        t`${who(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the cut healed it has what it missed.`,
+        t`${laneNameAt(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the partition healed it has what it missed.`,
       assert: {
-        says: 'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
+        claim: 'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
         holds: ({ run, shown }) => {
           const last = arg(run, shown, 'append', 'firstIndex') + arg(run, shown, 'append', 'count') - 1;
           const leader = leaderAt(run, shown);
           return (
             run.trace.kinds[shown] === Kind.append &&
-            nameOf(run, leader) !== who(run, shown) &&
+            nameOf(run, leader) !== laneNameAt(run, shown) &&
             last >= stateOf(run, leader, shown).commit &&
             count(run, event('append'), shown - 1, shown) === 1
           );
@@ -185,7 +185,7 @@ export const replication: Lesson = {
 
 // --- fsync loss
 
-/** The last index that a lane acknowledged to its leader before an event. */
+/** Returns the last index that a member acknowledged to its leader before an event. */
 function acknowledged(run: RunModel, lane: number, before: number): number {
   const type = messageTypeNames.indexOf('MsgAppResp');
   for (let at = before - 1; at >= 0; at--) {
@@ -203,9 +203,9 @@ const slowAcknowledges = event(
     arg(run, at, 'send', 'type') === messageTypeNames.indexOf('MsgAppResp') && laneOf(run, at) === slow(run),
 );
 
-/** The member whose disk is made slow. */
+/** Returns the member whose disk is slowed down. */
 function slow(run: RunModel): number {
-  const at = done('disk')(run, -1);
+  const at = injected('disk')(run, -1);
   return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
 }
 
@@ -215,23 +215,23 @@ export const fsyncLoss: Lesson = {
   summary: 'Why an answer must wait for the disk, shown on a program that does not wait.',
   runs: [
     {
-      name: 'with the mistake',
+      name: 'with the bug',
       scenario: 'bug-respond-before-fsync',
       seed: '1',
       bugs: ['respond-before-fsync'],
     },
-    { name: 'without the mistake', scenario: 'bug-respond-before-fsync', seed: '1' },
+    { name: 'without the bug', scenario: 'bug-respond-before-fsync', seed: '1' },
   ],
   steps: [
     {
       title: 'A slow disk',
       waits: 'a disk to become slow',
-      when: done('disk'),
+      when: injected('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
       text: ({ run }) =>
-        t`The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
+        t`The program has an injected bug (respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
       question: {
-        ask: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
+        prompt: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
         choices: ['After 0.1 s', 'At once, as if its disk were fast', 'Not at all'],
         right: 1,
       },
@@ -239,7 +239,7 @@ export const fsyncLoss: Lesson = {
       answer:
         'At once. What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back. (The inspector shows what a crash now would lose.)',
       assert: {
-        says: 'No fsync of it had ended between the change of its disk and its first acknowledgement.',
+        claim: 'No fsync of it had ended between the change of its disk and its first acknowledgement.',
         holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
       },
     },
@@ -249,9 +249,9 @@ export const fsyncLoss: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        t`${who(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`${laneNameAt(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        ask: 'What does it find when it starts again?',
+        prompt: 'What does it find when it starts again?',
         choices: ['All it had acknowledged', 'Only what an fsync had covered', 'Nothing: its disk is empty'],
         right: 1,
       },
@@ -259,7 +259,7 @@ export const fsyncLoss: Lesson = {
       answer: ({ run, at, shown }) =>
         t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had said ${acknowledged(run, laneOf(run, at), at)}: everything between is forgotten, by a member that the leader relied on.`,
       assert: {
-        says: 'It came back with less than it had acknowledged.',
+        claim: 'It came back with less than it had acknowledged.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'recovered', 'entries') < acknowledged(run, laneOf(run, at), at),
       },
@@ -271,7 +271,7 @@ export const fsyncLoss: Lesson = {
       camera: { beforeMs: 10, afterMs: 6 },
       text: 'The leader remembers what that member had acknowledged, and goes on from there.',
       question: {
-        ask: 'What does the member do with a heartbeat that says: all up to there is committed?',
+        prompt: 'What does the member do with a heartbeat that says: all up to there is committed?',
         choices: [
           'It takes it: it will get the entries later',
           'It stops: it is told that entries are committed that its log never had',
@@ -281,30 +281,30 @@ export const fsyncLoss: Lesson = {
       },
       reveal: event('failed'),
       answer:
-        'It stops itself, rightly: this can’t be if every member keeps its promises. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
+        'It stops itself, rightly: this can’t be if every member keeps what it acknowledged. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
       assert: {
-        says: 'It is the member that forgot, and a check of the run says that it did.',
+        claim: 'It is the member that forgot, and a check of the run says that it did.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
       },
     },
     {
       title: 'The same, waiting for the disk',
       run: 1,
-      waits: 'the power to fail in the run without the mistake',
+      waits: 'the power to fail in the run without the bug',
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        t`The same story, without the mistake: answers leave only with the end of the fsync. ${who(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`The same scenario, without the bug: answers leave only with the end of the fsync. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        ask: 'And now, when it starts again?',
+        prompt: 'And now, when it starts again?',
         choices: ['It lacks some of them', 'It has all of them', 'It can’t start'],
         right: 1,
       },
       reveal: restarted,
       answer: ({ run, at, shown }) =>
-        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had promised, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
+        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had acknowledged, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
       assert: {
-        says: 'It has all it had acknowledged, and every guarantee held.',
+        claim: 'It has all it had acknowledged, and every guarantee held.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'recovered', 'entries') >= acknowledged(run, laneOf(run, at), at) &&
           run.info.verdict.passed &&
@@ -312,7 +312,7 @@ export const fsyncLoss: Lesson = {
       },
     },
   ],
-  end: 'Written is not durable. An acknowledgement is a promise about the disk, and must come after it.',
+  end: 'Written is not durable. An acknowledgement is a guarantee about the disk, and must come after it.',
 };
 
 // --- figure8
@@ -320,8 +320,8 @@ export const fsyncLoss: Lesson = {
 const leads = becomes('leader');
 const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'term');
 
-/** The leader that has an old entry to send on: the first one, or its friend, in a later term. */
-const leadsAgain: Find = thereafter(leads, thereafter(leads, leads));
+/** Finds the third election, whose winner still holds an uncommitted entry from an earlier term. */
+const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
 
 function brokenLine(run: RunModel): string {
   return translatedMessage(run.info.verdict.violations.find(({ id }) => id === 'raft/leader-completeness'));
@@ -333,31 +333,31 @@ export const figure8: Lesson = {
   summary: 'Why a leader counts only entries of its own term: the famous counterexample of the Raft paper.',
   runs: [
     {
-      name: 'with the mistake',
+      name: 'with the bug',
       scenario: 'bug-commit-earlier-term',
       seed: '1',
       bugs: ['commit-earlier-term'],
     },
-    { name: 'without the mistake', scenario: 'bug-commit-earlier-term', seed: '1' },
+    { name: 'without the bug', scenario: 'bug-commit-earlier-term', seed: '1' },
   ],
   steps: [
     {
       title: 'An entry on two of five',
       waits: 'the leader’s appends to be held up',
-      when: done('cut'),
+      when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
         t`Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one follower only; what it appends stands on two of five.`,
       question: {
-        ask: 'Are those entries committed?',
+        prompt: 'Are those entries committed?',
         choices: ['Yes', 'No: that takes three', 'As soon as they are on a disk'],
         right: 1,
       },
-      reveal: done('cut'),
+      reveal: injected('partition'),
       answer:
         'No, and no client is told anything. Now the two are cut off from the other three, who will soon miss their leader.',
       assert: {
-        says: 'The leader’s log grew, and what it has appended since is not committed.',
+        claim: 'The leader’s log grew, and what it has appended since is not committed.',
         holds: ({ run, at, shown }) => {
           const leader = stateLeader(run, at);
           const appends = event('append', (r, e) => laneOf(r, e) === leader);
@@ -371,9 +371,9 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        t`${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had those last entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had those last entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
       question: {
-        ask: 'Was that right?',
+        prompt: 'Was that right?',
         choices: [
           'Yes: nothing that was committed is lost',
           'No: it should have asked the two for theirs',
@@ -381,11 +381,11 @@ export const figure8: Lesson = {
         ],
         right: 0,
       },
-      reveal: done('heal'),
+      reveal: injected('heal'),
       answer: ({ run, at }) =>
-        t`It was. But before its entry reaches anybody, ${who(run, at)} is cut off, and the others are joined again.`,
+        t`It was. But before its entry reaches anybody, ${laneNameAt(run, at)} is cut off, and the others are joined again.`,
       assert: {
-        says: 'Its entry stands on its own log only.',
+        claim: 'Its entry stands on its own log only.',
         holds: ({ run, at, shown }) => {
           const others = event(
             'append',
@@ -401,9 +401,9 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon the first of them stands on four of five.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon the first of them stands on four of five.`,
       question: {
-        ask: 'A majority has an entry of term 2. May the leader of a later term take it for committed?',
+        prompt: 'A majority has an entry of term 2. May the leader of a later term take it for committed?',
         choices: [
           'Yes: a majority has it',
           'No: it may still be overwritten by the leader between',
@@ -413,9 +413,9 @@ export const figure8: Lesson = {
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, shown }) =>
-        t`This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
+        t`This program has an injected bug (commit-earlier-term): it counts any entry. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
       assert: {
-        says: 'What it commits first is not of its own term: none of its own is on three members yet.',
+        claim: 'What it commits first is not of its own term: none of its own is on three members yet.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'commit', 'index') <= lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
           ownTerm(run, at) > 2,
@@ -427,29 +427,29 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
+        t`The first two are cut off once more, and ${laneNameAt(run, at)} is back. Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
       question: {
-        ask: 'What becomes of the entry that was committed?',
+        prompt: 'What becomes of the entry that was committed?',
         choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
         right: 1,
       },
       reveal: event('violation'),
       answer: ({ run }) => t`It is lost. The checker: ${brokenLine(run)}.`,
       assert: {
-        says: 'The check “leader completeness” found it.',
+        claim: 'The check “leader completeness” found it.',
         holds: ({ run }) => brokenLine(run) !== '',
       },
     },
     {
       title: 'The rule that helps',
       run: 1,
-      waits: 'the same leader, in the run without the mistake',
+      waits: 'the same leader, in the run without the bug',
       when: leadsAgain,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`The same story with the right rule. ${who(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
+        t`The same scenario with the right rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
       question: {
-        ask: 'When does it take them for committed?',
+        prompt: 'When does it take them for committed?',
         choices: [
           'Never',
           'With the first entry of its own term that three members have',
@@ -461,7 +461,7 @@ export const figure8: Lesson = {
       answer: ({ run, at, shown }) =>
         t`An entry of term ${ownTerm(run, at)} on three members makes it final: whoever lacks it can’t be elected any more. With it everything before is committed, at ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
       assert: {
-        says: 'What it commits first is of its own term, and every guarantee held.',
+        claim: 'What it commits first is of its own term, and every guarantee held.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'commit', 'index') > lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
           ownTerm(run, at) > 2 &&
@@ -477,7 +477,7 @@ function stateLeader(run: RunModel, at: number): number {
   return found?.id ?? 0;
 }
 
-/** The last index at which a lane has appended an entry of a term. */
+/** Returns the last index at which a member appended an entry of `term`, up to the event `before`. */
 function lastIndexOfTerm(run: RunModel, lane: number, term: number, before: number): number {
   const appends = event('append', (r, e) => laneOf(r, e) === lane && arg(r, e, 'append', 'term') === term);
   let last = 0;

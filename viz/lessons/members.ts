@@ -1,4 +1,4 @@
-/** Lessons on who takes part: a member that is far behind, and members that come and go. */
+/** Lessons on catching up by snapshot and on membership changes. */
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -6,9 +6,9 @@ import {
   becomes,
   between,
   count,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   laneOf,
   lastBefore,
   leaderAt,
@@ -18,28 +18,28 @@ import {
   sent,
   stateOf,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
 // --- snapshot install
 
 function away(run: RunModel): number {
-  const action = JSON.parse(run.trace.text(done('cut')(run, -1), 0)) as { readonly from: readonly number[] };
+  const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] };
   return action.from[0] ?? 0;
 }
 
-const leaderSaves: Find = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
+const leaderSaves: EventFinder = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
 
-/** As the scenario sets them. */
+/** Must match the scenario's settings. */
 const [snapshotCount, kept] = [20, 5];
 const savedAt = (run: RunModel, at: number): number => arg(run, at, 'snapshotSaved', 'index');
 
-/** Up to which entry the leader has thrown its log away, at an event. */
+/** Returns the index up to which the leader has compacted its log at an event. */
 function goneUpTo(run: RunModel, at: number): number {
   return savedAt(run, lastBefore(run, 'snapshotSaved', leaderAt(run, at), at + 1)) - kept;
 }
 
-/** The last entry in the log of the member that is away. */
+/** Returns the last log index of the partitioned member. */
 function logEnd(run: RunModel, at: number): number {
   const append = lastBefore(run, 'append', away(run), at);
   return arg(run, append, 'append', 'firstIndex') + arg(run, append, 'append', 'count') - 1;
@@ -54,12 +54,12 @@ export const snapshotInstall: Lesson = {
     {
       title: 'One is cut off',
       waits: 'the leader to save a snapshot',
-      when: thereafter(done('cut'), leaderSaves),
+      when: thereafter(injected('partition'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${nameOf(run, away(run))} is cut off. ${who(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
+        t`${nameOf(run, away(run))} is cut off. ${laneNameAt(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
-        ask: 'What is a snapshot for?',
+        prompt: 'What is a snapshot for?',
         choices: [
           'As a backup, for people',
           'So that the log can be thrown away up to there (but for a few entries)',
@@ -71,19 +71,19 @@ export const snapshotInstall: Lesson = {
       answer: ({ run, shown }) =>
         t`A log that only grows fills every disk. Here a snapshot is taken when more than ${snapshotCount} entries have come since the last, and its last ${kept} stay in the log (etcd: 100,000 and 5,000). The next one is at ${savedAt(run, shown)}: the entries up to ${goneUpTo(run, shown)} are gone then.`,
       assert: {
-        says: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
+        claim: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
       },
     },
     {
       title: 'It is back',
-      waits: 'the cut to heal',
-      when: done('heal'),
+      waits: 'the partition to heal',
+      when: injected('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
       text: ({ run, at }) =>
         t`${nameOf(run, away(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${goneUpTo(run, at) + 1}.`,
       question: {
-        ask: 'The follower refuses the next append and says where its log ends. What can the leader send?',
+        prompt: 'The follower refuses the next append and says where its log ends. What can the leader send?',
         choices: [
           'The entries from there on',
           'Its whole state: it has those entries no more',
@@ -93,9 +93,9 @@ export const snapshotInstall: Lesson = {
       },
       reveal: sent('MsgSnap'),
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
+        t`${laneNameAt(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
       assert: {
-        says: 'The follower was further behind than what the leader keeps.',
+        claim: 'The follower was further behind than what the leader keeps.',
         holds: ({ run, at }) => logEnd(run, at) < goneUpTo(run, at),
       },
     },
@@ -105,21 +105,21 @@ export const snapshotInstall: Lesson = {
       when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
       camera: { beforeMs: 40, afterMs: 15 },
       text: ({ run, at }) =>
-        t`The snapshot has arrived at ${who(run, at)}, which has a database and a log of its own.`,
+        t`The snapshot has arrived at ${laneNameAt(run, at)}, which has a database and a log of its own.`,
       question: {
-        ask: 'What becomes of them?',
+        prompt: 'What becomes of them?',
         choices: [
           'The missing keys are added',
-          'The database is replaced, the log begins anew behind the snapshot',
-          'They are kept beside it',
+          'The database is replaced, the log restarts after the snapshot',
+          'They are kept alongside it',
         ],
         right: 1,
       },
       reveal: event('snapshotInstalled'),
       answer: ({ run, at, shown }) =>
-        t`${who(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
+        t`${laneNameAt(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
       assert: {
-        says: 'It jumped over entries that it never had.',
+        claim: 'It jumped over entries that it never had.',
         holds: ({ run, at, shown }) =>
           laneOf(run, shown) === away(run) &&
           arg(run, shown, 'snapshotInstalled', 'index') > logEnd(run, at) + 1,
@@ -132,15 +132,15 @@ export const snapshotInstall: Lesson = {
       camera: { beforeMs: 60, afterMs: 40 },
       text: 'Meanwhile the leader has gone on writing.',
       question: {
-        ask: 'How does the member get what came after the snapshot?',
+        prompt: 'How does the member get what came after the snapshot?',
         choices: ['By another snapshot', 'As appends, from the leader’s log', 'By asking the other follower'],
         right: 1,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === away(run)),
       answer: ({ run, shown }) =>
-        t`As appends: those entries are still there. ${who(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
+        t`As appends: those entries are still there. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
       assert: {
-        says: 'What it appends comes right behind the snapshot.',
+        claim: 'What it appends comes right after the snapshot.',
         holds: ({ run, at }) => {
           const installed = event('snapshotInstalled')(run, -1);
           return (
@@ -155,16 +155,16 @@ export const snapshotInstall: Lesson = {
 
 // --- membership change
 
-const asked = (request: string) => done('admin', (action) => action['request'] === request);
+const requested = (request: string) => injected('admin', (action) => action['request'] === request);
 
 function memberOf(run: RunModel, request: string): number {
-  const at = asked(request)(run, -1);
+  const at = requested(request)(run, -1);
   return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
 }
 
 export const membershipChange: Lesson = {
   id: 'membership',
-  title: 'The members change',
+  title: 'A membership change',
   summary:
     'How a cluster grows and loses a member, its leader even, without a moment in which two majorities could differ.',
   runs: [{ name: 'membership', scenario: 'lesson-membership', seed: '1' }],
@@ -172,20 +172,20 @@ export const membershipChange: Lesson = {
     {
       title: 'A learner joins',
       waits: 'a machine to be added',
-      when: asked('addLearner'),
+      when: requested('addLearner'),
       camera: { beforeMs: 120, afterMs: 40 },
       text: ({ run }) =>
         t`Three members; n${memberOf(run, 'addLearner')} is to join. It is added as a learner: it gets the log, but has no vote.`,
       question: {
-        ask: 'Its log is empty. How many must have an entry now for a majority?',
+        prompt: 'Its log is empty. How many must have an entry now for a majority?',
         choices: ['Two, as before', 'Three of four', 'All'],
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
       answer: ({ run, shown }) =>
-        t`Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${who(run, shown)} starts, gets everything, and costs nobody anything.`,
+        t`Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${laneNameAt(run, shown)} starts, gets everything, and costs nobody anything.`,
       assert: {
-        says: 'The others went on committing while it caught up.',
+        claim: 'The others went on committing while it caught up.',
         holds: ({ run, at, shown }) => {
           const leader = leaderAt(run, at);
           return stateOf(run, leader, shown).commit > stateOf(run, leader, at).commit;
@@ -195,11 +195,11 @@ export const membershipChange: Lesson = {
     {
       title: 'It becomes a voter',
       waits: 'its promotion',
-      when: asked('promoteMember'),
+      when: requested('promoteMember'),
       camera: { beforeMs: 200, afterMs: 60 },
       text: ({ run }) => t`Now n${memberOf(run, 'promoteMember')} is to be promoted.`,
       question: {
-        ask: 'When does the leader agree?',
+        prompt: 'When does the leader agree?',
         choices: [
           'Always',
           'When the learner has nearly everything that the leader has',
@@ -214,7 +214,7 @@ export const membershipChange: Lesson = {
       answer:
         'When it has caught up. The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three. One member at a time: then every majority of before shares a member with every majority of after.',
       assert: {
-        says: 'It knew nearly as much as the leader when it was promoted.',
+        claim: 'It knew nearly as much as the leader when it was promoted.',
         holds: ({ run, at, shown }) =>
           stateOf(run, leaderAt(run, at), at).commit - stateOf(run, laneOf(run, shown), at).commit < 10,
       },
@@ -222,12 +222,12 @@ export const membershipChange: Lesson = {
     {
       title: 'The leader is removed',
       waits: 'the leader to be removed',
-      when: asked('removeMember'),
+      when: requested('removeMember'),
       camera: { beforeMs: 150, afterMs: 120 },
       text: ({ run, at }) =>
         t`Somebody asks to remove n${memberOf(run, 'removeMember')}, and that is the leader itself, of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
       question: {
-        ask: 'What happens?',
+        prompt: 'What happens?',
         choices: [
           'It is refused: a leader can’t be removed',
           'The leader commits its own removal, and ends; the others elect another',
@@ -237,9 +237,9 @@ export const membershipChange: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${who(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
+        t`It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${laneNameAt(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
       assert: {
-        says: 'The one that was removed led until then, and another one leads afterwards; there was one election.',
+        claim: 'The one that was removed led until then, and another one leads afterwards; there was one election.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === memberOf(run, 'removeMember') &&
           laneOf(run, shown) !== memberOf(run, 'removeMember') &&
@@ -248,5 +248,5 @@ export const membershipChange: Lesson = {
       },
     },
   ],
-  end: 'A change of the members is an entry of the log. One at a time, and learners first.',
+  end: 'A membership change is an entry of the log. One at a time, and learners first.',
 };

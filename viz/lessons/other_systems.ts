@@ -1,4 +1,4 @@
-/** Lessons on the systems that etcd is compared with: what each gains, and what it pays for that. */
+/** Lessons that compare etcd's trade-offs with those of other systems. */
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -6,9 +6,9 @@ import {
   becomes,
   between,
   count,
-  done,
+  injected,
   event,
-  type Find,
+  type EventFinder,
   itsReturn,
   begins,
   laneOf,
@@ -19,18 +19,18 @@ import {
   sent,
   operationOf,
   thereafter,
-  who,
+  laneNameAt,
 } from './lesson.ts';
 
-/** A client's script writes something down: `c1 stored true`. */
-const noted = (words: RegExp): Find => event('note', (run, at) => words.test(noteAt(run, at)));
+/** Finds a note from a client's workload, such as `c1 stored true`. */
+const noted = (pattern: RegExp): EventFinder => event('note', (run, at) => pattern.test(noteAt(run, at)));
 const noteAt = (run: RunModel, at: number): string => run.trace.text(at, 0);
-const logged = (words: RegExp): Find => event('log', (run, at) => words.test(run.trace.text(at, 1)));
-const asks = (words: RegExp): Find => begins((operation) => words.test(operation.words));
+const logged = (pattern: RegExp): EventFinder => event('log', (run, at) => pattern.test(run.trace.text(at, 1)));
+const requests = (pattern: RegExp): EventFinder => begins((operation) => pattern.test(operation.label));
 
 const sameFault: Lesson = {
   id: 'redis',
-  title: 'The same cut: etcd and Redis',
+  title: 'The same partition: etcd and Redis',
   summary: 'One system makes a client wait, the other tells it something that will not stay true.',
   runs: [
     { name: 'with etcd', scenario: 'lesson-cut-etcd', seed: '1' },
@@ -45,7 +45,7 @@ const sameFault: Lesson = {
       camera: { beforeMs: 600, afterMs: 300 },
       text: 'The first cluster is etcd, the second is Redis with Sentinel. In both, the machine that leads has just been cut off from the other two, together with the client c1. Now c1 writes x.',
       question: {
-        ask: 'What does etcd tell c1?',
+        prompt: 'What does etcd tell c1?',
         choices: ['Not that x is stored', 'That x is stored'],
         right: 0,
       },
@@ -53,7 +53,7 @@ const sameFault: Lesson = {
       answer:
         'etcd says yes only when a majority has the write on its disks. No majority can be reached from here, so c1 waits in vain.',
       assert: {
-        says: 'c1 was not told that x is stored.',
+        claim: 'c1 was not told that x is stored.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored false',
       },
     },
@@ -65,7 +65,7 @@ const sameFault: Lesson = {
       camera: { beforeMs: 600, afterMs: 300 },
       text: 'Redis calls its leader the primary. It answers first, and copies to its replicas afterwards.',
       question: {
-        ask: 'What does Redis tell c1?',
+        prompt: 'What does Redis tell c1?',
         choices: ['Nothing', 'That it can’t reach its replicas', 'That x is stored'],
         right: 2,
       },
@@ -73,7 +73,7 @@ const sameFault: Lesson = {
       answer: ({ run, at, shown }) =>
         t`c1 has its answer after ${between(run, at, shown)}. No other machine has heard of x.`,
       assert: {
-        says: 'c1 was told that x is stored.',
+        claim: 'c1 was told that x is stored.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored true',
       },
     },
@@ -81,11 +81,11 @@ const sameFault: Lesson = {
       title: 'Whole again',
       run: 1,
       waits: 'the network to heal',
-      when: done('heal'),
+      when: injected('heal'),
       camera: { beforeMs: 9000, afterMs: 500 },
-      text: 'Meanwhile the other two have chosen a new primary. Now the cut is mended, and a little later c2 reads x.',
+      text: 'Meanwhile the other two have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
       question: {
-        ask: 'Does c2 find it?',
+        prompt: 'Does c2 find it?',
         choices: ['No: the old primary throws it away', 'Yes: the two primaries merge what they have'],
         right: 0,
       },
@@ -93,9 +93,9 @@ const sameFault: Lesson = {
       answer:
         'The old primary becomes a replica and takes a whole copy from the new one. x is gone, though c1 was told that it is stored.',
       assert: {
-        says: 'A whole copy was taken, and c2 did not find x.',
+        claim: 'A whole copy was taken, and c2 did not find x.',
         holds: ({ run, at, shown }) =>
-          count(run, logged(/whole copy/), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
+          count(run, logged(/full resync/), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
       },
     },
   ],
@@ -119,7 +119,7 @@ const zookeeper: Lesson = {
       camera: { beforeMs: 100, afterMs: 40 },
       text: 'A majority has x, and c1 has been told so. But what the leader sends to the server of c2 is held up on its way. Now c2 reads x.',
       question: {
-        ask: 'What does c2 hear?',
+        prompt: 'What does c2 hear?',
         choices: ['x is there', 'Nothing, until its server has caught up', 'There is no x'],
         right: 2,
       },
@@ -127,7 +127,7 @@ const zookeeper: Lesson = {
       answer:
         'A ZooKeeper server answers reads from what it has, and asks nobody. That is allowed: each client sees changes in their order, but not always the newest.',
       assert: {
-        says: 'c2 asked after c1 had its answer, and did not find x.',
+        claim: 'c2 asked after c1 had its answer, and did not find x.',
         holds: ({ run, at, shown }) =>
           count(run, event('invoke'), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
       },
@@ -135,11 +135,11 @@ const zookeeper: Lesson = {
     {
       title: 'Sync, then read',
       waits: 'c2 to ask for a sync',
-      when: asks(/sync/),
+      when: requests(/sync/),
       camera: { beforeMs: 100, afterMs: 40 },
       text: 'c2 tries again. This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.',
       question: {
-        ask: 'And now?',
+        prompt: 'And now?',
         choices: ['It waits, and then finds x', 'It finds x at once', 'There is still no x'],
         right: 0,
       },
@@ -147,20 +147,20 @@ const zookeeper: Lesson = {
       answer: ({ run, at, shown }) =>
         t`The answer takes ${between(run, at, shown)}: until the leader’s messages come through. Then x is there.`,
       assert: {
-        says: 'c2 found x, after the network had healed.',
+        claim: 'c2 found x, after the network had healed.',
         holds: ({ run, at, shown }) =>
-          count(run, done('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found true',
+          count(run, injected('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found true',
       },
     },
     {
       title: 'The same delay in etcd',
       run: 1,
       waits: 'c2 to read',
-      when: asks(/^get x/),
+      when: requests(/^get x/),
       camera: { beforeMs: 150, afterMs: 40 },
       text: 'The second cluster is etcd. Here, too, c1 has been told that x is stored, and the leader’s messages to the server of c2 are held up. c2 reads x in the usual way.',
       question: {
-        ask: 'What does c2 hear?',
+        prompt: 'What does c2 hear?',
         choices: ['x is there, after a wait', 'x is there, at once', 'There is no x, at once'],
         right: 0,
       },
@@ -168,11 +168,11 @@ const zookeeper: Lesson = {
       answer: ({ run, at, shown }) =>
         t`Before every read the follower asks the leader how far it has to catch up. So the answer takes ${between(run, at, shown)}, like ZooKeeper’s with a sync.`,
       assert: {
-        says: 'The follower asked the leader, and c2 found x after the network had healed.',
+        claim: 'The follower asked the leader, and c2 found x after the network had healed.',
         holds: ({ run, at, shown }) =>
           count(run, event('return'), -1, at) === 1 &&
           count(run, sent('MsgReadIndex'), at, shown) > 0 &&
-          count(run, done('heal'), at, shown) === 1 &&
+          count(run, injected('heal'), at, shown) === 1 &&
           operationOf(run, at)?.result === '= 1',
       },
     },
@@ -193,19 +193,19 @@ const manyGroups: Lesson = {
     {
       title: 'A range is split',
       waits: 'the order to split',
-      when: asks(/split/),
+      when: requests(/split/),
       camera: { beforeMs: 60, afterMs: 20 },
       text: 'As in TiKV and CockroachDB, the keys here are cut into ranges, and each range is a raft group. The first range has grown, and c1, which places ranges, tells it to split.',
       question: {
-        ask: 'Who leads the new half?',
+        prompt: 'Who leads the new half?',
         choices: ['It needs no leader', 'c1 does', 'It holds an election of its own'],
         right: 2,
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} has won it. From now on the two halves have logs of their own, and can move to different machines. So more machines can take more writes.`,
+        t`${laneNameAt(run, shown)} has won it. From now on the two halves have logs of their own, and can move to different machines. So more machines can take more writes.`,
       assert: {
-        says: 'Votes were asked for in the new range.',
+        claim: 'Votes were asked for in the new range.',
         holds: ({ run, at, shown }) => count(run, logged(/MsgVote of "\w"/), at, shown) > 0,
       },
     },
@@ -217,7 +217,7 @@ const manyGroups: Lesson = {
       text: ({ run, at }) =>
         t`A transfer locks two accounts, and commits by one entry at the first of them. ${noteAt(run, at).slice(0, 2)} has met such a lock, and has asked ten times whether that entry is there. It is not.`,
       question: {
-        ask: 'What may it do?',
+        prompt: 'What may it do?',
         choices: [
           'Write “rolled back” in that entry’s place',
           'Take the lock away and say nothing',
@@ -225,11 +225,11 @@ const manyGroups: Lesson = {
         ],
         right: 0,
       },
-      reveal: thereafter(asks(/end/), itsReturn),
+      reveal: thereafter(requests(/end/), itsReturn),
       answer:
         'Whichever comes first in that range’s log stays, the commit or the rollback. If the other client wakes up and commits, it is told that it is too late.',
       assert: {
-        says: 'The transfer was rolled back, and every audit of the run found all the money.',
+        claim: 'The transfer was rolled back, and every audit of the run found all the money.',
         holds: ({ run, shown }) =>
           /ts"?: ?0\b/.test(operationOf(run, shown)?.result ?? '') && run.info.verdict.passed,
       },
@@ -238,11 +238,11 @@ const manyGroups: Lesson = {
       title: 'A client is lost in etcd',
       run: 1,
       waits: 'a client to be lost',
-      when: done('cut'),
+      when: injected('partition'),
       camera: { beforeMs: 40, afterMs: 20 },
       text: 'The second cluster is etcd: one group for all keys. c1 has sent a transfer between two accounts, and is lost before it has an answer. Soon c2 reads both accounts.',
       question: {
-        ask: 'What does c2 meet?',
+        prompt: 'What does c2 meet?',
         choices: [
           'A lock, which it has to clear',
           'All of the transfer, or none',
@@ -254,7 +254,7 @@ const manyGroups: Lesson = {
       answer:
         'The whole transfer is one entry of one log. The cluster commits it without its client, so there is no lock to leave behind.',
       assert: {
-        says: 'c1 had no answer. c2 found both accounts changed, with one request.',
+        claim: 'c1 had no answer. c2 found both accounts changed, with one request.',
         holds: ({ run, at, shown }) =>
           count(run, event('invoke'), -1, at) === 1 &&
           count(run, event('invoke'), at, shown) === 1 &&
@@ -282,17 +282,17 @@ const gossip: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 1500, afterMs: 400 },
       text: ({ run, at }) =>
-        t`Every second each machine pings one other. ${who(run, at)} has just crashed, and will not answer the next ping.`,
+        t`Every second each machine pings one other. ${laneNameAt(run, at)} has just crashed, and will not answer the next ping.`,
       question: {
-        ask: 'What comes of that?',
+        prompt: 'What comes of that?',
         choices: ['It is dead at once', 'Others ping it, too; then it is suspected', 'The leader decides'],
         right: 1,
       },
       reveal: logged(/is suspect/),
       answer: ({ run, at, shown }) =>
-        t`One lost ping proves little. Only when others get no answer either does ${who(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and tell the rest.`,
+        t`One lost ping proves little. Only when others get no answer either does ${laneNameAt(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and tell the rest.`,
       assert: {
-        says: 'The machine that crashed is the one suspected.',
+        claim: 'The machine that crashed is the one suspected.',
         holds: ({ run, at, shown }) =>
           run.trace.text(shown, 1).startsWith(`${nameOf(run, laneOf(run, at))} is`),
       },
@@ -304,14 +304,14 @@ const gossip: Lesson = {
       camera: { beforeMs: 800, afterMs: 600 },
       text: 'A machine that is only slow would hear of the suspicion and answer: “I am alive.” This one can’t.',
       question: {
-        ask: 'Who declares it dead?',
+        prompt: 'Who declares it dead?',
         choices: ['Whoever has waited long enough', 'A majority, by a vote'],
         right: 0,
       },
       reveal: logged(/is dead/),
       answer: ({ run, at, shown }) =>
-        t`${who(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a cut network each take the other for dead.`,
-      assert: { says: 'Nobody ever led.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
+        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a partitioned network each take the other for dead.`,
+      assert: { claim: 'Nobody ever led.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
     },
     {
       title: 'The same crash in etcd',
@@ -319,9 +319,9 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 500, afterMs: 400 },
-      text: ({ run, at }) => t`The second cluster is etcd. Its ${who(run, at)} crashes at the same moment.`,
+      text: ({ run, at }) => t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same moment.`,
       question: {
-        ask: 'Who declares it dead?',
+        prompt: 'Who declares it dead?',
         choices: ['The leader, after a timeout', 'A majority, by a vote', 'Nobody'],
         right: 2,
       },
@@ -334,11 +334,11 @@ const gossip: Lesson = {
       answer: ({ run, at, shown }) =>
         t`${between(run, at, shown)} later the leader still sends it heartbeats. It stays a member, and counts for the size of a majority, until somebody removes it.`,
       assert: {
-        says: 'The same machine crashed at the same moment in both runs. Gossip has declared it dead; etcd’s leader still sends to it.',
+        claim: 'The same machine crashed at the same moment in both runs. Gossip has declared it dead; etcd’s leader still sends to it.',
         holds: ({ run, at, shown, runs: [other = run] }) => {
           const [crash, dead] = [event('crash')(other, -1), logged(/is dead/)(other, -1)];
           return (
-            who(other, crash) === who(run, at) &&
+            laneNameAt(other, crash) === laneNameAt(run, at) &&
             nsOf(other, crash) === nsOf(run, at) &&
             nsOf(other, dead) < nsOf(run, shown) &&
             laneOf(run, shown) === leaderAt(run, shown)

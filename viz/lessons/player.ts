@@ -1,15 +1,16 @@
 /**
- * Takes somebody through a lesson beside its run: the text and the question, the stretch of time in view, and a curtain over what comes after.
+ * Plays a lesson next to its run: shows the text and the question, sets the time window, and hides future
+ * events.
  */
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
-import { eventSentence } from '../model/event_words.ts';
+import { describeTraceEvent } from '../model/describe_event.ts';
 import { noteLane } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, translated } from '../model/text.ts';
-import type { Cast } from '../panels/stage.ts';
+import { translatable, t, translated } from '../model/text.ts';
+import type { StageSetup } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
 import {
   choiceOrder,
@@ -18,39 +19,39 @@ import {
   type LessonStep,
   runAddress,
   runCommand,
-  say,
+  renderText,
   type Scene,
-  walk,
+  resolveScenes,
 } from './lesson.ts';
 
 interface PlayerHost {
-  /** Shows a run in the place of the one that is shown; the player is attached to its page. */
+  /** Replaces the displayed run. The host then calls `attach` with the new page. */
   display(model: RunModel): void;
-  /** The learner is at this step now, counted from 1. */
+  /** Called when the learner moves to another step, counted from 1. */
   moved(step: number): void;
 }
 
-/** Leads through a lesson: which run is in view, which stretch of it, what is hidden, what is asked. */
+/** Controls which run, time window and question are shown at each step of a lesson. */
 export class LessonPlayer {
   readonly lesson: Lesson;
   readonly models: readonly RunModel[];
   private readonly scenes: readonly Scene[];
   private readonly host: PlayerHost;
   private readonly panel: LessonPanel;
-  /** What was chosen at each step: going back does not ask again. */
+  /** The learner's choice at each step, so that going back does not repeat the question. */
   private readonly chosen = new Map<number, number>();
-  private place: Place;
+  private place: LessonPosition;
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
-  /** Who has turned to the lanes keeps them when the next step is of another run. */
+  /** False if the learner switched to the lanes. The choice persists when a step changes runs. */
   private isOnStage = true;
 
-  /** Throws LessonError if a step does not fit its run. `step` counts from 0. */
+  /** Throws LessonError if a step does not match its run. `step` counts from 0. */
   constructor(lesson: Lesson, models: readonly RunModel[], step: number, host: PlayerHost) {
     this.lesson = lesson;
     this.models = models;
-    this.scenes = walk(lesson, models);
+    this.scenes = resolveScenes(lesson, models);
     this.host = host;
     this.place = { step: Math.min(Math.max(0, step), lesson.steps.length), chosen: null, arrived: false };
     this.panel = new LessonPanel(lesson, endsOf(lesson, models, this.scenes), {
@@ -59,7 +60,7 @@ export class LessonPlayer {
     });
   }
 
-  /** The run that the present step is about. */
+  /** The current step's run. */
   get model(): RunModel {
     return this.models[this.runShown] as RunModel;
   }
@@ -70,12 +71,12 @@ export class LessonPlayer {
     return steps[Math.min(this.place.step, steps.length - 1)]?.run ?? 0;
   }
 
-  /** The step that it begins at opens with its answer. */
+  /** Opens the current step with its answer already revealed. */
   skipQuestion(): void {
     this.chosen.set(this.place.step, -1);
   }
 
-  /** Takes its place on the page of a run. */
+  /** Adds the lesson panel to a run's page. */
   attach(parts: RunParts): void {
     this.parts = parts;
     parts.page.classList.add('in-lesson');
@@ -91,13 +92,13 @@ export class LessonPlayer {
     this.enter();
     const { plain } = this.lesson;
     if (plain !== undefined) parts.page.classList.add('from-zero');
-    // Not the scenario's name: `bug-local-reads` tells how it ends.
+    // Hide the scenario's name, because one like `bug-local-reads` gives away the answer.
     parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
     document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
     const pair = below === null ? null : { second: below, names };
-    const asked = () => (this.place.chosen === null ? this.lesson.steps[this.place.step] : undefined);
-    parts.setStage({ plain: plain ?? null, pair, asked }, this.isOnStage);
-    // A clicker works wherever the last click has left the keyboard.
+    const openQuestion = () => (this.place.chosen === null ? this.lesson.steps[this.place.step] : undefined);
+    parts.setStage({ plain: plain ?? null, pair, openQuestion }, this.isOnStage);
+    // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
     parts.page.addEventListener(
       'keydown',
       (event) => event.key.startsWith('Page') && this.panel.onKey(event),
@@ -129,7 +130,7 @@ export class LessonPlayer {
     this.panel.element.querySelector<HTMLElement>('.lesson-answer')?.focus();
   }
 
-  /** Begins a step: time runs up to what it waits for. */
+  /** Starts the current step, and advances time to the event that it waits for. */
   private enter(): void {
     const { parts, curtain, place } = this;
     if (parts === null || curtain === null) return;
@@ -142,12 +143,12 @@ export class LessonPlayer {
       parts.page.classList.add('lesson-over');
       this.panel.render({ ...place, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
-      // A beginner's film ends with the last step.
+      // In a beginner lesson, playback ends at the last step's event.
       if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
       return;
     }
     parts.page.classList.remove('lesson-over');
-    // A beginner's stage has words that only the text explains.
+    // Show a beginner's text at once, because it defines the terms that appear on the stage.
     this.place = { step, chosen: known, arrived: known !== null || this.lesson.plain !== undefined };
     this.panel.render(this.place, scene);
     if (known !== null) {
@@ -155,8 +156,8 @@ export class LessonPlayer {
       return;
     }
     const atNs = timeOf(scene, scene.at) + (this.lesson.steps[step]?.stopsBefore === true ? -hairNs : hairNs);
-    const { startNs } = this.look(scene, scene.at);
-    // A selected call is read out with its result.
+    const { startNs } = this.frameEvent(scene, scene.at);
+    // Clear the live region, or a screen reader would announce the selected operation's result.
     parts.announce('');
     void curtain.moveTo(atNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
@@ -165,7 +166,7 @@ export class LessonPlayer {
         this.panel.render(this.place, scene);
       }
       parts.announce(
-        `${say(this.lesson.steps[step]?.title ?? '', scene)}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
+        `${renderText(this.lesson.steps[step]?.title ?? '', scene)}: ${renderText(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
           '*',
           '',
         ),
@@ -176,19 +177,19 @@ export class LessonPlayer {
   private reveal(): void {
     const scene = this.scenes[this.place.step];
     if (scene === undefined) return;
-    this.look(scene, scene.shown);
+    this.frameEvent(scene, scene.shown);
     void this.curtain?.moveTo(timeOf(scene, scene.shown) + hairNs);
   }
 
-  /** The camera: the stretch of time, the selected event, and its lane. */
-  private look(scene: Scene, selected: number): { readonly startNs: number } {
+  /** Sets the time window, selects the event and scrolls its lane into view. */
+  private frameEvent(scene: Scene, selected: number): { readonly startNs: number } {
     const { parts, lesson, place } = this;
     const step = lesson.steps[place.step];
     if (parts === null || step === undefined) return { startNs: 0 };
     const atNs = timeOf(scene, scene.at);
     const endNs = timeOf(scene, selected) + step.camera.afterMs * 1e6;
     const beforeNs = step.camera.beforeMs * 1e6;
-    // With the answer in view, what led to the question needs less room.
+    // Once the answer is revealed, show less of the time before the question.
     const lead =
       selected === scene.at ? beforeNs : Math.min(beforeNs, Math.max(leadNsMin, (endNs - atNs) * 0.6));
     const startNs = Math.max(0, atNs - lead);
@@ -204,7 +205,7 @@ export class LessonPlayer {
   }
 }
 
-/** So that the event itself is seen in front of the curtain. */
+/** Offsets the curtain from an event, so that the event is clearly on one side of it. */
 const hairNs = 300_000;
 const leadNsMin = 15_000_000;
 
@@ -219,27 +220,27 @@ function bringIntoView({ timeline }: RunParts, y: number, height: number): void 
   else if (below > 0) timeline.scrollBy(below);
 }
 
-/** What the page of a run offers to whoever guides through it. */
+/** The parts of a run's page that a lesson or a bug's description can use. */
 export interface RunParts {
   readonly session: Session;
   readonly timeline: Timeline;
-  /** The whole page of the run, for a class that says who guides. */
+  /** The root element of the run's page. */
   readonly page: HTMLElement;
-  /** The column beside the lanes; what guides comes first in it. */
+  /** The sidebar. A guide prepends its panel to it. */
   readonly side: HTMLElement;
-  /** Says a sentence in the live region. */
-  readonly announce: (words: string) => void;
-  /** Says what the stage has on it, and whether it takes the place of the lanes now. */
-  readonly setStage: (cast: Cast, isShown: boolean) => void;
-  /** Shows a second run below the first; what looks at it. */
+  /** Writes a message to the ARIA live region. */
+  readonly announce: (message: string) => void;
+  /** Configures the stage, and shows it instead of the lanes if `isShown`. */
+  readonly setStage: (cast: StageSetup, isShown: boolean) => void;
+  /** Shows a second run below the first, and returns its session. */
   readonly compareWith: (model: RunModel, name: string) => Session;
 }
 
-/** Where a learner is: `chosen` is -1 for one who asked to be shown, null for one who has not answered. */
-interface Place {
+/** The learner's position. `chosen` is null before an answer, and -1 after "Show me". */
+interface LessonPosition {
   readonly step: number;
   readonly chosen: number | null;
-  /** The run has come to what the step waits for. */
+  /** Whether playback has reached the step's event. */
   readonly arrived: boolean;
 }
 
@@ -248,11 +249,11 @@ interface LessonActions {
   readonly goTo: (step: number) => void;
 }
 
-/** The text of a lesson, beside the lanes. Its place is drawn anew for every step and every answer. */
+/** The lesson's sidebar panel. It is re-rendered after every step and answer. */
 class LessonPanel {
   readonly element: HTMLElement;
   private readonly lesson: Lesson;
-  /** Where each run is left, in virtual ns. */
+  /** The virtual time, in ns, from which each run can continue live. */
   private readonly ends: readonly number[];
   private readonly actions: LessonActions;
   private writeNotes = (): void => undefined;
@@ -265,7 +266,7 @@ class LessonPanel {
     this.element.addEventListener('keydown', (event) => this.onKey(event));
   }
 
-  /** Letters and digits answer; arrows go on and back, and so do the keys of a clicker. */
+  /** Letters and digits choose an answer. Arrow keys, PageUp and PageDown change the step. */
   onKey(event: KeyboardEvent): void {
     const { key } = event;
     const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
@@ -280,7 +281,7 @@ class LessonPanel {
     meant.click();
   }
 
-  render(place: Place, scene: Scene | undefined): void {
+  render(place: LessonPosition, scene: Scene | undefined): void {
     const { lesson, actions } = this;
     const step = lesson.steps[place.step];
     const body = step === undefined || scene === undefined ? this.ending() : this.step(step, scene, place);
@@ -295,7 +296,7 @@ class LessonPanel {
       ),
       button(
         t`Notes`,
-        t`Notes for the speaker, in a window of their own`,
+        t`Speaker notes, in a separate window`,
         () => this.openNotes(),
         'plain lesson-notes',
       ),
@@ -315,31 +316,31 @@ class LessonPanel {
     this.element.focus({ preventScroll: true });
   }
 
-  private step(step: LessonStep, scene: Scene, place: Place): Child[] {
+  private step(step: LessonStep, scene: Scene, place: LessonPosition): Child[] {
     const { question } = step;
     const revealed = place.chosen !== null;
     const runName = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0]?.name : undefined;
     const choices = choiceOrder(step).map((at, letter) =>
-      this.choice(say(question.choices[at] ?? '', scene), at, letter, question.right, place),
+      this.choice(renderText(question.choices[at] ?? '', scene), at, letter, question.right, place),
     );
     return [
       runName === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${translated(runName)}`),
       h('h3', {}, translated(step.title)),
       place.arrived
-        ? h('p', {}, ...withNewWords(say(step.text, scene)))
+        ? h('p', {}, ...withDefinitions(renderText(step.text, scene)))
         : h('p', { class: 'lesson-waits', role: 'status' }, t`Waiting for ${translated(step.waits)} \u2026`),
       h(
         'fieldset',
         { class: 'lesson-question', disabled: !place.arrived },
-        h('legend', {}, say(question.ask, scene)),
+        h('legend', {}, renderText(question.prompt, scene)),
         ...choices,
       ),
-      revealed ? answer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
+      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
       this.turn(place),
     ];
   }
 
-  private choice(words: string, at: number, letter: number, right: number, { chosen }: Place): HTMLElement {
+  private choice(message: string, at: number, letter: number, right: number, { chosen }: LessonPosition): HTMLElement {
     const state = chosen === null ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
     const mark = { right: '\u2713', wrong: '\u2717', other: '', '': '' }[state];
     return h(
@@ -352,11 +353,11 @@ class LessonPanel {
         onclick: () => this.actions.choose(at),
       },
       h('span', { class: 'choice-mark', 'aria-hidden': 'true' }, mark || String.fromCharCode(65 + letter)),
-      h('span', {}, words),
+      h('span', {}, message),
     );
   }
 
-  private turn({ step, chosen, arrived }: Place): HTMLElement {
+  private turn({ step, chosen, arrived }: LessonPosition): HTMLElement {
     const { goTo, choose } = this.actions;
     const last = step === this.lesson.steps.length - 1;
     return h(
@@ -387,22 +388,22 @@ class LessonPanel {
     );
   }
 
-  /** For who knows the page's tools. */
-  private waysOn(): Child[] {
+  /** Returns the ways to keep exploring, which beginner lessons omit. */
+  private nextSteps(): Child[] {
     const { lesson } = this;
     return [
       h(
         'p',
         {},
-        t`Nothing is hidden any more: look around, every message and every fsync can be selected. Or keep the cluster, live: crash a member, cut a link, put a key, and see what comes of it.`,
+        t`The whole run is now visible, and you can select any message or fsync. Or continue live: crash a member, cut a link, put a key, and see what happens.`,
       ),
       ...lesson.runs.map((run, at) =>
         h(
           'a',
           { class: 'lesson-live primary', href: runAddress(run, this.ends[at] ?? 0) },
           lesson.runs.length > 1
-            ? t`Go on from here, live: the cluster ${translated(run.name)}`
-            : t`Go on from here, live`,
+            ? t`Continue live: the cluster ${translated(run.name)}`
+            : t`Continue live`,
         ),
       ),
       h('p', { class: 'quiet' }, t`The same on the command line:`),
@@ -415,8 +416,8 @@ class LessonPanel {
     const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
     return [
       h('h3', {}, t`What to remember`),
-      h('p', { class: 'lesson-home' }, ...withNewWords(translated(lesson.end))),
-      ...(lesson.plain === undefined ? this.waysOn() : []),
+      h('p', { class: 'lesson-home' }, ...withDefinitions(translated(lesson.end))),
+      ...(lesson.plain === undefined ? this.nextSteps() : []),
       h(
         'div',
         { class: 'lesson-turn' },
@@ -453,7 +454,7 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
           type: 'button',
           class: at < now ? 'past' : at === now ? 'now' : '',
           'aria-current': at === now ? 'step' : undefined,
-          // What comes next may tell how this step ends.
+          // Omit later steps' titles, which could give away this step's answer.
           'aria-label':
             at > now
               ? t`Step ${at + 1} of ${lesson.steps.length}`
@@ -467,69 +468,69 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
   return h('nav', { class: 'lesson-steps', 'aria-label': t`Steps of the lesson` }, h('ol', {}, ...items));
 }
 
-/** A word between stars is explained there. No line breaks within "x = 1". */
-function withNewWords(text: string): Child[] {
+/** Renders *starred* terms as definitions, and prevents line breaks in "x = 1". */
+function withDefinitions(text: string): Child[] {
   return text
     .replaceAll(' = ', '\u00a0=\u00a0')
     .split(/\*(\p{L}[\p{L} ]*)\*/u)
     .map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
 }
 
-function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
-  const [right, asked] = [chosen === step.question.right, chosen === -1];
-  const head = asked ? t`This is what happened` : right ? t`Right` : t`Not quite`;
+function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
+  const [right, skipped] = [chosen === step.question.right, chosen === -1];
+  const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
-  // A value may have a thousand letters.
-  const happened = eventSentence(run, shown).replaceAll(/(\w{24})\w+/g, '$1\u2026');
-  const when = momentText(run.trace.timesNs[shown] as number);
+  // Truncate long values.
+  const happened = describeTraceEvent(run, shown).replaceAll(/(\w{24})\w+/g, '$1\u2026');
+  const when = formatVirtualTime(run.trace.timesNs[shown] as number);
   return h(
     'div',
-    { class: `lesson-answer ${right || asked ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
+    { class: `lesson-answer ${right || skipped ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
-    h('p', {}, ...withNewWords(say(step.answer, scene))),
+    h('p', {}, ...withDefinitions(renderText(step.answer, scene))),
     isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${happened}`),
     checked(step, scene, isPlain),
   );
 }
 
-/** For a beginner it is folded: it says the answer once more, and would be a fifth of all that there is to read. */
+/** Renders a step's checked claim. It is collapsed for beginners, because it repeats the answer. */
 function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLElement {
-  const [holds, says] = [assert.holds(scene), say(assert.says, scene)];
+  const [holds, claimText] = [assert.holds(scene), renderText(assert.claim, scene)];
   const mark = h('span', { 'aria-hidden': 'true' }, holds ? '\u2713 ' : '\u2717 ');
   if (isPlain && holds)
-    return h('details', { class: 'lesson-check' }, h('summary', {}, mark, t`Checked in this run`), says);
+    return h('details', { class: 'lesson-check' }, h('summary', {}, mark, t`Checked in this run`), claimText);
   const head = holds ? t`Checked in this run: ` : t`Does not hold in this run: `;
-  return h('p', { class: 'lesson-check' }, mark, head, says);
+  return h('p', { class: 'lesson-check' }, mark, head, claimText);
 }
 
-/** What the speaker knows and the audience does not yet: the right choice, why, and what comes next. */
+/** Returns the speaker notes: the step's text, the correct choice, the explanation and the next step. */
 function notesOf(
   { title, steps, end }: Lesson,
-  { step: at, chosen }: Place,
+  { step: at, chosen }: LessonPosition,
   scene: Scene | undefined,
 ): Child[] {
   const step = steps[at];
-  const told = (text: string): HTMLElement => h('p', {}, ...withNewWords(text));
+  const paragraph = (text: string): HTMLElement => h('p', {}, ...withDefinitions(text));
   if (step === undefined || scene === undefined)
-    return [h('h1', {}, translated(title)), told(translated(end))];
-  const { ask, choices, right } = step.question;
+    return [h('h1', {}, translated(title)), paragraph(translated(end))];
+  const { prompt, choices, right } = step.question;
   const letter = String.fromCharCode(65 + choiceOrder(step).indexOf(right));
   return [
     h('h1', {}, t`${at + 1} of ${steps.length}: ${translated(step.title)}`),
-    told(say(step.text, scene)),
-    h('h2', {}, say(ask, scene)),
+    paragraph(renderText(step.text, scene)),
+    h('h2', {}, renderText(prompt, scene)),
     h(
       'p',
       {},
-      h('mark', {}, `${letter}: ${say(choices[right] ?? '', scene)}`),
+      h('mark', {}, `${letter}: ${renderText(choices[right] ?? '', scene)}`),
       chosen === null ? t` (not shown yet)` : '',
     ),
-    told(say(step.answer, scene)),
-    h('p', {}, t`Next: ${translated(steps[at + 1]?.title ?? later('what to remember'))}`),
+    paragraph(renderText(step.answer, scene)),
+    h('p', {}, t`Next: ${translated(steps[at + 1]?.title ?? translatable('what to remember'))}`),
   ];
 }
 
-/** A second window, for the speaker's own screen. It stays from lesson to lesson, and the keys work in it, too. */
+/** A popup window for speaker notes. It stays open across lessons and forwards key presses. */
 class SpeakerNotes {
   private window: Window | null = null;
 
@@ -552,7 +553,7 @@ const speakerNotes = new SpeakerNotes();
 
 const sweepMs = 700;
 
-/** Hides what happens after a moment, on every lane. It moves as if time passed, or at once for those who asked for less motion. */
+/** Covers all lanes after a given time. It moves smoothly unless the user prefers reduced motion. */
 class Curtain {
   private readonly cloths: readonly HTMLElement[];
   private readonly session: Session;
@@ -571,7 +572,10 @@ class Curtain {
     });
   }
 
-  /** Resolves when it is there, with false if it was sent elsewhere meanwhile. */
+  /**
+   * Moves the curtain, and resolves when it arrives. If another move interrupts it, the promise stays
+   * pending.
+   */
   moveTo(atNs: number, fromNs = this.atNs): Promise<boolean> {
     cancelAnimationFrame(this.frame);
     const calm = matchMedia('(prefers-reduced-motion: reduce)').matches;
@@ -592,7 +596,7 @@ class Curtain {
     });
   }
 
-  /** Nothing is hidden any more. */
+  /** Uncovers the whole run. */
   open(): void {
     cancelAnimationFrame(this.frame);
     this.put(Infinity);

@@ -1,32 +1,34 @@
-/** The menu of what can be done, and what it is done to: the lane or message that was pointed at, or the selected event's. */
+/** The action menu, and how its target is derived from a pointer position or the selected event. */
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Frame } from '../drawing/frame.ts';
-import { pick, type Picked } from '../drawing/pointer.ts';
+import { pick, type HitTarget } from '../drawing/pointer.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
-import type { Act, LifeState, Target } from './acts.ts';
+import type { MenuAction, LifeState, Target } from './acts.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** A menu's corner in the window, or a box beside which it stands; null: in the middle. */
+/** Where to open the menu: at a point, next to a rectangle, or centred (null). */
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
 
 const besidePx = 16;
 
 interface MenuRequest {
-  /** "n2", "n1 \u2192 n3". */
+  /** The target's name, such as "n2" or "n1 → n3". */
   readonly name: string;
-  /** When it will happen: "now", "a fork at 3.214 s". */
+  /** When the action takes effect, such as "now, at 3.214 s". */
   readonly when: string;
-  readonly acts: readonly Act[];
-  /** Entries that lead to another menu, before the acts. */
-  readonly more: readonly { readonly words: string; readonly open: () => void }[];
-  readonly choose: (act: Act) => void;
+  readonly acts: readonly MenuAction[];
+  /** Entries that open another menu. */
+  readonly more: readonly { readonly label: string; readonly open: () => void }[];
+  readonly choose: (act: MenuAction) => void;
   readonly at: MenuPlace;
 }
 
-/** One menu for the page: what can be done to what was pointed at. Arrows and first letters move, Enter does it, Escape closes. */
+/**
+ * The viewer's context menu. Arrow keys and first letters move the focus, Enter chooses and Escape closes.
+ */
 export class ActMenu {
   readonly element = h('div', { class: 'act-menu', role: 'menu', hidden: true });
   private items: HTMLElement[] = [];
@@ -42,7 +44,7 @@ export class ActMenu {
   open(request: MenuRequest): void {
     const { element } = this;
     if (element.hidden) this.before = document.activeElement;
-    element.setAttribute('aria-label', t`Do something to ${request.name}, ${request.when}`);
+    element.setAttribute('aria-label', t`Actions for ${request.name}, ${request.when}`);
     this.items = [];
     const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), h('span', {}, request.when));
     replaceChildren(element, head, ...this.groups(request));
@@ -59,19 +61,19 @@ export class ActMenu {
         'div',
         { role: 'group', 'aria-label': translated(name) },
         h('div', { class: 'act-group', 'aria-hidden': 'true' }, translated(name)),
-        ...acts.filter(({ group }) => group === name).map((act) => this.item(act.words, () => choose(act))),
+        ...acts.filter(({ group }) => group === name).map((act) => this.item(act.label, () => choose(act))),
       ),
     );
     if (more.length === 0) return groups;
-    const others = more.map(({ words, open }) => this.item(`${words} \u2026`, open));
+    const others = more.map(({ label, open }) => this.item(`${label} \u2026`, open));
     return [
       ...groups,
       h('div', { role: 'group', 'aria-label': t`Other targets`, class: 'act-more' }, ...others),
     ];
   }
 
-  private item(words: string, act: () => void): HTMLElement {
-    const item = h('button', { type: 'button', role: 'menuitem', tabindex: -1 }, words);
+  private item(label: string, act: () => void): HTMLElement {
+    const item = h('button', { type: 'button', role: 'menuitem', tabindex: -1 }, label);
     item.addEventListener('click', () => {
       this.close(true);
       act();
@@ -103,7 +105,7 @@ export class ActMenu {
       Home: 0,
       End: last,
     }[event.key];
-    // What is pressed here is not for the timeline.
+    // Keep the key from triggering timeline shortcuts.
     event.stopPropagation();
     if (to !== undefined) this.items[to]?.focus();
     else if (event.key === 'Escape' || event.key === 'Tab') this.close(true);
@@ -124,21 +126,21 @@ export class ActMenu {
     if (this.element.hidden) return;
     this.element.hidden = true;
     removeEventListener('pointerdown', this.outside, true);
-    // What is hidden keeps the focus until the next frame, and would take the keys that come before it.
+    // A hidden element keeps the focus until the next frame and would swallow key presses until then.
     if (document.activeElement instanceof HTMLElement && this.element.contains(document.activeElement))
       document.activeElement.blur();
     if (giveBack && this.before instanceof HTMLElement) this.before.focus({ preventScroll: true });
   }
 }
 
-/** What lies at a place of the timeline, and when. */
-interface Place {
+/** The target and time at a position on the timeline. */
+interface TargetAtTime {
   readonly target: Target;
   readonly atNs: number;
 }
 
-/** `x` and `y` from the corner of the lanes' visible area. */
-export function placeAt(frame: Frame, x: number, y: number): Place {
+/** `x` and `y` are relative to the top left corner of the lanes' viewport. */
+export function placeAt(frame: Frame, x: number, y: number): TargetAtTime {
   const atNs = Math.max(0, Math.round(frame.window.startNs + x * frame.nsPerPixel));
   const picked = pick(frame, x, y);
   if (picked?.kind === 'message') return { target: linkOf(frame.model, picked), atNs };
@@ -148,7 +150,7 @@ export function placeAt(frame: Frame, x: number, y: number): Place {
   return { target: laneTarget(frame.model, row?.lane.id ?? 0, atNs), atNs };
 }
 
-function linkOf({ messages }: RunModel, { row }: Extract<Picked, { kind: 'message' }>): Target {
+function linkOf({ messages }: RunModel, { row }: Extract<HitTarget, { kind: 'message' }>): Target {
   return link(messages.from[row] as number, messages.to[row] as number, messages.types[row] as number);
 }
 
@@ -169,8 +171,8 @@ function lifeAt(model: RunModel, member: number, atNs: number): LifeState {
   return gap?.kind ?? 'up';
 }
 
-/** What the selected event is about; the whole cluster when nothing is selected. */
-export function placeOfEvent(model: RunModel, event: number): Place | null {
+/** Returns the target and time of an event, or null if `event` is -1. */
+export function placeOfEvent(model: RunModel, event: number): TargetAtTime | null {
   if (event < 0) return null;
   const { trace, messages } = model;
   const atNs = trace.timesNs[event] as number;

@@ -1,28 +1,31 @@
-/** The form for a client's call, with the fields that its kind has. Fetched when somebody first asks. */
+/** The form for sending a client request by hand. Loaded on first use. */
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
-import { later, t, translated } from '../model/text.ts';
-import type { CallStart, Shape } from './acts.ts';
+import { translatable, t, translated } from '../model/text.ts';
+import type { CallStart, ClusterShape } from './acts.ts';
 
 export interface CallRequest {
   readonly action: Extract<FaultAction, { kind: 'call' }>;
-  /** The run is to go on until there is an answer. */
-  readonly goOn: boolean;
+  /** Whether to advance the run until the response arrives. */
+  readonly waitForResponse: boolean;
 }
 
-/** Asks what a client is to be asked for. */
+/** The dialog in which the user composes a client request. */
 export class CallDialog {
   readonly element = h('dialog', { class: 'call-dialog', 'aria-labelledby': 'call-title' });
   private readonly fields = new CallForm();
-  private goesOn = true;
+  private waitsForResponse = true;
 
-  /** `when`: "now, at 3.2 s". `rests`: a live run that stands still could go on until the answer. */
+  /**
+   * `when` is a label such as "Now, at 3.2 s". `isPaused` offers to advance a paused live run until the
+   * response arrives.
+   */
   open(
     start: CallStart,
-    shape: Shape,
+    shape: ClusterShape,
     when: string,
-    rests: boolean,
+    isPaused: boolean,
     choose: (request: CallRequest) => void,
   ): void {
     const { fields } = this;
@@ -35,45 +38,45 @@ export class CallDialog {
     const kind = h(
       'select',
       { id: 'call-kind' },
-      ...callKinds.map(([each, words]) => h('option', { value: each }, translated(words))),
+      ...callKinds.map(([each, captions]) => h('option', { value: each }, translated(captions))),
     );
     kind.value = start.kind;
     const kindNow = (): CallKind => kind.value as CallKind;
     kind.addEventListener('change', () => fields.show(kindNow(), members, 0));
-    const goOn = h('input', { id: 'call-go-on', type: 'checkbox', checked: this.goesOn });
+    const waitForResponse = h('input', { id: 'call-go-on', type: 'checkbox', checked: this.waitsForResponse });
     const form = h('form', { method: 'dialog' });
     form.append(
-      h('h2', { id: 'call-title' }, t`Ask a client`),
-      h('p', { class: 'quiet' }, t`${when}. It is one more line in the list of what was done.`),
+      h('h2', { id: 'call-title' }, t`Send a client request`),
+      h('p', { class: 'quiet' }, t`${when}. The request is added to the fault schedule.`),
       h(
         'div',
         { class: 'call-who' },
         h('label', { for: 'call-client' }, h('span', {}, t`Client`), client),
-        h('label', { for: 'call-kind' }, h('span', {}, t`is asked to`), kind),
+        h('label', { for: 'call-kind' }, h('span', {}, t`Request`), kind),
       ),
       fields.element,
-      ...(rests
+      ...(isPaused
         ? [
             h(
               'label',
               { for: 'call-go-on', class: 'check' },
-              goOn,
-              h('span', {}, t`and the run goes on until there is an answer`),
+              waitForResponse,
+              h('span', {}, t`and run until the response arrives`),
             ),
           ]
         : []),
       h(
         'div',
         { class: 'dialog-buttons' },
-        h('button', { type: 'submit', class: 'main', value: 'ask' }, t`Ask`),
+        h('button', { type: 'submit', class: 'main', value: 'send' }, t`Send`),
         h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, t`Cancel`),
       ),
     );
     form.addEventListener('submit', (event) => {
-      if ((event.submitter as HTMLButtonElement | null)?.value !== 'ask') return;
-      if (rests) this.goesOn = goOn.checked;
+      if ((event.submitter as HTMLButtonElement | null)?.value !== 'send') return;
+      if (isPaused) this.waitsForResponse = waitForResponse.checked;
       const action = { kind: 'call', client: Number(client.value), request: fields.read() } as const;
-      choose({ action, goOn: rests && goOn.checked });
+      choose({ action, waitForResponse: isPaused && waitForResponse.checked });
     });
     replaceChildren(this.element, form);
     fields.show(start.kind, members, start.via);
@@ -82,22 +85,22 @@ export class CallDialog {
   }
 }
 
-function named({ names }: Shape, endpoints: readonly number[]): ReadonlyMap<number, string> {
+function named({ names }: ClusterShape, endpoints: readonly number[]): ReadonlyMap<number, string> {
   return new Map(endpoints.map((endpoint) => [endpoint, names.get(endpoint) ?? '']));
 }
 
 type CallKind = ClientCall['kind'];
 
-/** In the order of the form's list. */
+/** In display order. */
 const callKinds: readonly (readonly [CallKind, string])[] = [
-  ['put', later('put a key')],
-  ['get', later('get a key')],
-  ['range', later('get the keys that begin with')],
-  ['delete', later('delete a key')],
-  ['watch', later('watch a key')],
-  ['grant', later('grant a lease')],
-  ['stopKeeping', later('keep a lease no more')],
-  ['revoke', later('revoke a lease')],
+  ['put', translatable('put a key')],
+  ['get', translatable('get a key')],
+  ['range', translatable('get the keys that begin with')],
+  ['delete', translatable('delete a key')],
+  ['watch', translatable('watch a key')],
+  ['grant', translatable('grant a lease')],
+  ['stopKeeping', translatable('stop renewing a lease')],
+  ['revoke', translatable('revoke a lease')],
 ];
 
 type FieldName = 'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'via';
@@ -124,7 +127,9 @@ interface Inputs {
   readonly via: HTMLSelectElement;
 }
 
-/** The fields of a call, of which those are shown that its kind has. What was written stays from one call to the next. */
+/**
+ * The request's input fields. Only those for the chosen kind are shown, and values persist between requests.
+ */
 class CallForm {
   readonly element = h('div', { class: 'call-fields' });
   private readonly inputs: Inputs;
@@ -157,29 +162,32 @@ class CallForm {
     };
     this.inputs.key.maxLength = 1024;
     this.inputs.value.maxLength = 16_384;
-    const words: Readonly<Record<FieldName, string>> = {
+    const captions: Readonly<Record<FieldName, string>> = {
       key: t`Key`,
       value: t`Value`,
       lease: t`Lease (a number)`,
       ttlSeconds: t`Seconds to live`,
-      keep: t`and keep it: the client renews it in the background`,
-      prefix: t`and every key that begins so`,
-      serializable: t`serializable: the member answers by itself, which may be old`,
+      keep: t`keep alive: the client renews it in the background`,
+      prefix: t`and every key with this prefix`,
+      serializable: t`serializable: a local read, which may be stale`,
       via: t`Which member`,
     };
     this.labels = new Map(
       (Object.keys(this.inputs) as FieldName[]).map((name) => {
         const input = this.inputs[name];
         const isCheck = input.type === 'checkbox';
-        const said = h('span', {}, words[name]);
-        const parts = isCheck ? [input, said] : [said, input];
+        const caption = h('span', {}, captions[name]);
+        const parts = isCheck ? [input, caption] : [caption, input];
         return [name, h('label', { for: input.id, class: isCheck ? 'check' : undefined }, ...parts)];
       }),
     );
     this.element.append(...this.labels.values());
   }
 
-  /** Shows the fields of a kind. `members` are those that can be asked by name, `via` the one that is meant; 0: any. */
+  /**
+   * Shows the fields for a kind. `members` are the selectable members, and `via` is the preselected one (0
+   * for any).
+   */
   show(kind: CallKind, members: ReadonlyMap<number, string>, via: number): void {
     this.kind = kind;
     const { key, lease, via: member } = this.inputs;
@@ -204,7 +212,7 @@ class CallForm {
     if (input instanceof HTMLInputElement) input.select();
   }
 
-  /** What the fields say. */
+  /** Builds the request from the fields. */
   read(): ClientCall {
     const { inputs, kind } = this;
     const key = inputs.key.value;

@@ -1,30 +1,30 @@
-/** Asking a client by hand: a form, an intervention, and what came of it in a list below the live run's bar. */
-import { durationText } from '../../sim/faults/fault.ts';
+/** Manual client requests: opens the form, injects the request, and lists the results below the live bar. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, translated, translatedMessage } from '../model/text.ts';
-import type { CallStart, Shape } from './acts.ts';
+import { translatable, t, translated, translatedMessage } from '../model/text.ts';
+import type { CallStart, ClusterShape } from './acts.ts';
 import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
-/** A call is answered by then, or its client gives up. */
-const answerNsMax = 3_000_000_000;
+/** Within this time, a request either gets a response or times out. */
+const responseNsMax = 3_000_000_000;
 
 interface ClientCallsHost {
-  /** Does it now to the live run; whether anything was done. */
+  /** Applies the actions to the live run now. Resolves to whether any of them applied. */
   readonly actNow: (actions: readonly FaultAction[]) => Promise<boolean>;
-  /** Asks how a fork with it is to go on. */
-  readonly askFork: (actions: readonly FaultAction[], target: string, atNs: number) => void;
-  readonly complain: (words: string) => void;
+  /** Opens the dialog that forks the run with these actions. */
+  readonly promptFork: (actions: readonly FaultAction[], target: string, atNs: number) => void;
+  readonly showError: (description: string) => void;
 }
 
-/** What clients are asked for by hand: a form, then an intervention, and the run goes on until the answer if that was asked for. */
+/** Sends client requests that the user composes in a form. */
 export class ClientCalls {
-  /** Where the form goes, which is fetched when somebody first asks for it. */
+  /** The container for the lazily loaded form. */
   readonly element = h('div', {});
   private dialog: CallDialog | null = null;
   private readonly host: ClientCallsHost;
@@ -33,21 +33,24 @@ export class ClientCalls {
     this.host = host;
   }
 
-  /** `live`: the run that it is done to, now; undefined: it is done to the run that is shown, at `atNs`, as a fork. */
-  open(start: CallStart, shape: Shape, live: LiveRun | undefined, atNs: number): void {
-    const moment = momentText(Math.round(live?.nowNs ?? atNs));
+  /**
+   * Opens the form. The request goes to `live` now, or, if that is undefined, to a fork of the displayed run
+   * at `atNs`.
+   */
+  open(start: CallStart, shape: ClusterShape, live: LiveRun | undefined, atNs: number): void {
+    const moment = formatVirtualTime(Math.round(live?.nowNs ?? atNs));
     const when = live === undefined ? t`From ${moment} on, as a fork` : t`Now, at ${moment}`;
     const choose = (request: CallRequest): void => {
       const { action } = request;
-      if (live === undefined) this.host.askFork([action], `c${action.client}`, atNs);
+      if (live === undefined) this.host.promptFork([action], `c${action.client}`, atNs);
       else void this.callNow(live, request);
     };
     this.form()
-      .then((form) => form.open(start, shape, when, live?.going === false, choose))
-      .catch((error: unknown) => this.host.complain(t`There is no form to ask with: ${String(error)}`));
+      .then((form) => form.open(start, shape, when, live?.running === false, choose))
+      .catch((error: unknown) => this.host.showError(t`Could not load the request form: ${String(error)}`));
   }
 
-  /** Fetches the form before somebody asks for it: in a live run one types right after the key for it. */
+  /** Preloads the form, so that keystrokes right after the shortcut are not lost. */
   prepare(): void {
     this.form().catch(() => undefined);
   }
@@ -60,22 +63,22 @@ export class ClientCalls {
     return this.dialog;
   }
 
-  private async callNow(live: LiveRun, { action, goOn }: CallRequest): Promise<void> {
+  private async callNow(live: LiveRun, { action, waitForResponse: goOn }: CallRequest): Promise<void> {
     const done = await this.host.actNow([action]);
-    const event = lastAsked(live.model);
-    // A watch is never answered for good.
+    const event = lastManualCall(live.model);
+    // A watch has no final response to wait for.
     if (!done || !goOn || event < 0 || action.request.kind === 'watch') return;
-    await live.until((model) => answerOf(model, event, action).state !== 'open', answerNsMax);
+    await live.until((model) => resultOf(model, event, action).state !== 'open', responseNsMax);
   }
 }
 
-type AskedAction = Extract<FaultAction, { kind: 'call' }>;
+type CallAction = Extract<FaultAction, { kind: 'call' }>;
 
-/** What a client was asked for by hand, and what came of it so far. */
-interface Answer {
-  /** The event that says it best: the return, else the call, else the intervention. */
+/** A manual request and its result so far. */
+interface CallResult {
+  /** The event to select: the return, else the invocation, else the injection. */
   readonly event: number;
-  readonly words: string;
+  readonly description: string;
   readonly result: string;
   readonly state: 'open' | 'ok' | 'failed';
 }
@@ -84,44 +87,44 @@ const watchNumber = argument('watched', 'watch');
 const watchCount = argument('watched', 'count');
 const watchText = argument('watched', 'text');
 
-/** Finds what was asked by hand in a run that grows. */
-class Answers {
-  private readonly asked: { readonly event: number; readonly action: AskedAction }[] = [];
+/** Incrementally collects the manual requests of a growing run. */
+class CallResults {
+  private readonly calls: { readonly event: number; readonly action: CallAction }[] = [];
   private seen = 0;
 
-  /** The last of them, the newest first. */
-  of(model: RunModel, last: number): readonly Answer[] {
+  /** Returns the `last` most recent results, newest first. */
+  of(model: RunModel, last: number): readonly CallResult[] {
     const { trace } = model;
     for (; this.seen < trace.length; this.seen++) {
       if (trace.kinds[this.seen] !== Kind.fault) continue;
       const action = JSON.parse(trace.text(this.seen, 0)) as FaultAction;
-      if (action.kind === 'call') this.asked.push({ event: this.seen, action });
+      if (action.kind === 'call') this.calls.push({ event: this.seen, action });
     }
-    return this.asked
+    return this.calls
       .slice(-last)
       .toReversed()
-      .map(({ event, action }) => answerOf(model, event, action));
+      .map(({ event, action }) => resultOf(model, event, action));
   }
 }
 
-/** The answer to what is asked at this event of the run; `open` as long as there is none. */
-function answerOf(model: RunModel, event: number, action: AskedAction): Answer {
-  const words = translatedMessage(builtInFaults.flag([action], model.info).long);
+/** Returns the result of the request injected at `event`. Its state is `open` until the response arrives. */
+function resultOf(model: RunModel, event: number, action: CallAction): CallResult {
+  const description = translatedMessage(builtInFaults.flag([action], model.info).long);
   const [effect] = model.effects.of(event);
-  if (action.request.kind === 'watch') return { words, ...heard(model, event, effect) };
-  if (action.request.kind === 'stopKeeping') return { event, words, result: t`done`, state: 'ok' };
+  if (action.request.kind === 'watch') return { description, ...watchResult(model, event, effect) };
+  if (action.request.kind === 'stopKeeping') return { event, description, result: t`done`, state: 'ok' };
   const operation = effect === undefined ? undefined : model.operations.byId(model.trace.arg(effect, 0));
-  if (operation === undefined) return { event, words, result: t`asked`, state: 'open' };
+  if (operation === undefined) return { event, description, result: t`requested`, state: 'open' };
   const { returnEvent, invokeEvent, startNs, endNs, status } = operation;
-  if (returnEvent < 0) return { event: invokeEvent, words, result: t`no answer yet`, state: 'open' };
-  const took = durationText(endNs - startNs);
+  if (returnEvent < 0) return { event: invokeEvent, description, result: t`no response yet`, state: 'open' };
+  const took = formatShortDuration(endNs - startNs);
   const result = t`${translated(operation.result)}, after ${took}`;
-  return { event: returnEvent, words, result, state: status === 0 ? 'ok' : 'failed' };
+  return { event: returnEvent, description, result, state: status === 0 ? 'ok' : 'failed' };
 }
 
-function heard(model: RunModel, event: number, opened: number | undefined): Omit<Answer, 'words'> {
+function watchResult(model: RunModel, event: number, opened: number | undefined): Omit<CallResult, 'description'> {
   const { trace } = model;
-  if (opened === undefined) return { event, result: t`asked`, state: 'open' };
+  if (opened === undefined) return { event, result: t`requested`, state: 'open' };
   const watch = trace.arg(opened, watchNumber);
   let count = 0;
   let last = opened;
@@ -131,7 +134,7 @@ function heard(model: RunModel, event: number, opened: number | undefined): Omit
     count += events;
     if (events > 0) last = row;
   }
-  if (count === 0) return { event: opened, result: t`has heard of nothing yet`, state: 'open' };
+  if (count === 0) return { event: opened, result: t`no events received yet`, state: 'open' };
   const { events = [] } = JSON.parse(trace.text(last, watchText)) as { readonly events?: readonly string[] };
   const newest = (events.at(-1) ?? '').replace(
     /@(\d+)$/,
@@ -144,8 +147,8 @@ function heard(model: RunModel, event: number, opened: number | undefined): Omit
   };
 }
 
-/** The last event at which a client was asked by hand; -1 for none. */
-function lastAsked({ trace }: RunModel): number {
+/** Returns the event of the last manual request, or -1. */
+function lastManualCall({ trace }: RunModel): number {
   for (let row = trace.length - 1; row >= 0; row--) {
     if (trace.kinds[row] !== Kind.fault) continue;
     const { kind } = JSON.parse(trace.text(row, 0)) as FaultAction;
@@ -154,29 +157,29 @@ function lastAsked({ trace }: RunModel): number {
   return -1;
 }
 
-/** So many are enough to see what came of what one has just asked. */
+/** The number of recent requests to list. */
 const shownMax = 6;
 
-const hint = later(
-  'Nobody has asked for anything yet: \u201cPut, get \u2026\u201d (P) asks a client, and its answer stands here.',
+const hint = translatable(
+  'No requests yet. Send one with \u201cPut, get \u2026\u201d (P), and its response appears here.',
 );
 
-/** What clients were asked for by hand and what came of it, below the live run's bar. A click selects the event. */
-export function answerList(live: LiveRun, go: (event: number) => void): HTMLElement {
-  const answers = new Answers();
+/** Renders the list of manual requests and their results. Clicking one selects its event. */
+export function callResultList(live: LiveRun, go: (event: number) => void): HTMLElement {
+  const results = new CallResults();
   const list = h('ol');
-  const place = { class: 'answers', role: 'log', 'aria-label': t`What clients were asked for`, tabindex: 0 };
+  const place = { class: 'call-results', role: 'log', 'aria-label': t`Manual client requests`, tabindex: 0 };
   const nothing = h('li', { class: 'quiet' }, translated(hint));
   const shown = new Map<string, HTMLElement>();
   const render = (): void => {
-    const rows = answers.of(live.model, shownMax).map((answer) => {
-      const key = `${answer.event} ${answer.words} ${answer.result}`;
-      const row = shown.get(key) ?? answerRow(answer, go);
+    const rows = results.of(live.model, shownMax).map((callResult) => {
+      const key = `${callResult.event} ${callResult.description} ${callResult.result}`;
+      const row = shown.get(key) ?? resultRow(callResult, go);
       shown.set(key, row);
       return row;
     });
     const wanted = rows.length === 0 ? [nothing] : rows;
-    // What has not changed is not read out again.
+    // Leave an unchanged list alone, or screen readers would announce it again.
     const same =
       wanted.length === list.children.length && wanted.every((row, at) => list.children[at] === row);
     if (!same) replaceChildren(list, ...wanted);
@@ -188,16 +191,16 @@ export function answerList(live: LiveRun, go: (event: number) => void): HTMLElem
   return h('div', place, list);
 }
 
-function answerRow({ event, words, result, state }: Answer, go: (event: number) => void): HTMLElement {
+function resultRow({ event, description, result, state }: CallResult, go: (event: number) => void): HTMLElement {
   const button = h(
     'button',
     {
       type: 'button',
-      class: `answer ${state}`,
-      title: t`${words}: ${result}. Show it on the timeline`,
+      class: `call-result ${state}`,
+      title: t`${description}: ${result}. Show it on the timeline`,
       onclick: () => go(event),
     },
-    h('b', {}, words),
+    h('b', {}, description),
     h('span', {}, result),
   );
   return h('li', {}, button);

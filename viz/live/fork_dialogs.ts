@@ -1,10 +1,10 @@
-/** Two dialogs: how a fork is to go on, and the list of all runs that were made of one. Fetched when somebody first asks. */
+/** The dialogs for creating a fork and for listing a run's forks. Loaded on first use. */
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
-import { later, t, translated, translatedMessage } from '../model/text.ts';
+import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import type { ForkRest } from '../model/worker_protocol.ts';
-import { type Branch, type ForkChoice, hasNearest, type LoadedRun, type Workshop } from './workshop.ts';
+import { type Branch, type ForkChoice, hasNearest, type LoadedRun, type Workspace } from './workspace.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { FaultNames } from '../../sim/faults/registry.ts';
 
@@ -21,27 +21,27 @@ interface ForksActions {
 
 export type SavedForm = 'trace' | 'scenario' | 'test';
 
-const moment = (atNs: number): string => momentText(Math.round(atNs));
-/** A longer list would take longer to show than anybody reads it. */
+const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
+/** The most faults to list. Rendering more would be slow. */
 const shownMax = 400;
 
-/** The runs that were made of one another, what was done in the one that is shown, and how to keep it. */
+/** Shows the tree of forks, the displayed run's fault schedule, and the ways to save it. */
 export class ForksDialog {
   readonly element = h('dialog', { class: 'forks', 'aria-labelledby': 'forks-title' });
-  private readonly workshop: Workshop;
+  private readonly workspace: Workspace;
   private readonly actions: ForksActions;
-  private readonly words = h('p', { class: 'quiet', role: 'status' });
+  private readonly status = h('p', { class: 'quiet', role: 'status' });
 
-  constructor(workshop: Workshop, actions: ForksActions) {
-    this.workshop = workshop;
+  constructor(workspace: Workspace, actions: ForksActions) {
+    this.workspace = workspace;
     this.actions = actions;
     this.element.addEventListener('click', (event) => {
       if (event.target === this.element) this.element.close();
     });
   }
 
-  say(text: string): void {
-    this.words.textContent = text;
+  showStatus(text: string): void {
+    this.status.textContent = text;
   }
 
   open(whyNot: string | null): void {
@@ -50,26 +50,26 @@ export class ForksDialog {
   }
 
   private render(whyNot: string | null): void {
-    const { branches, underway } = this.workshop;
-    this.say(whyNot ?? '');
+    const { branches, underway } = this.workspace;
+    this.showStatus(whyNot ?? '');
     const close = button('\u00d7', t`Close`, () => this.element.close(), 'close');
     replaceChildren(
       this.element,
       h('div', { class: 'head-line' }, h('h2', { id: 'forks-title' }, t`Runs and forks`), close),
-      this.words,
+      this.status,
       ...(branches === null ? [] : [this.tree(whyNot !== null)]),
       ...(underway === null
         ? []
-        : [h('p', { class: 'quiet' }, t`${underway.name} is live; finish it, and it is one of these.`)]),
-      ...(branches === null || underway !== null || whyNot !== null ? [] : this.done(branches.shown)),
+        : [h('p', { class: 'quiet' }, t`${underway.name} is live. Finish it to add it to this list.`)]),
+      ...(branches === null || underway !== null || whyNot !== null ? [] : this.faultList(branches.shown)),
       underway === null ? this.comparing(branches?.shown ?? null, whyNot) : null,
-      h('h3', {}, t`Keep it`),
+      h('h3', {}, t`Save as`),
       this.saving(),
     );
   }
 
   private tree(fixed: boolean): HTMLElement {
-    const { branches, underway } = this.workshop;
+    const { branches, underway } = this.workspace;
     const rows = (branches?.inTree ?? []).map((branch) => {
       const { info } = branch.run.model;
       const shown = underway === null && branch.id === branches?.shown.id;
@@ -102,20 +102,20 @@ export class ForksDialog {
       : h(
           'p',
           { class: 'quiet' },
-          t`A right click on a lane, a message or a name, or A, changes a run from there on.`,
+          t`To fork a run, right-click a lane, a message or a name, or press A.`,
         );
     return h('div', {}, h('ul', { class: 'fork-list', 'aria-label': t`Runs` }, ...rows), hint);
   }
 
-  private done({ run }: Branch<LoadedRun>): Child[] {
+  private faultList({ run }: Branch<LoadedRun>): Child[] {
     const { faultSchedule } = run.model.info;
-    const rows = faultSchedule.slice(0, shownMax).map((each, at) => this.doneRow(each, at, run.model.info));
+    const rows = faultSchedule.slice(0, shownMax).map((each, at) => this.faultRow(each, at, run.model.info));
     const more = faultSchedule.length - rows.length;
     return [
-      h('h3', {}, t`What was done in it`),
+      h('h3', {}, t`Faults in this run`),
       faultSchedule.length === 0
         ? h('p', { class: 'quiet' }, t`Nothing.`)
-        : h('ul', { class: 'done-list', tabindex: 0, 'aria-label': t`What was done` }, ...rows),
+        : h('ul', { class: 'done-list', tabindex: 0, 'aria-label': t`Fault schedule` }, ...rows),
       more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
     ];
   }
@@ -128,22 +128,22 @@ export class ForksDialog {
       can
         ? button(
             t`Find the nearest passing run`,
-            t`The run without the planted bug, or with one of these fewer, that passes, and the comparison with it`,
+            t`Find a run that passes without one of these faults or without the injected bug, and compare with it`,
             this.actions.nearest,
           )
         : null,
-      button(t`Compare with a file`, t`Compare with a file: a trace that was saved`, this.actions.file),
+      button(t`Compare with a file`, t`Compare with a file: a saved trace`, this.actions.file),
     );
   }
 
-  private doneRow(each: ScheduledFault, at: number, info: FaultNames): HTMLElement {
+  private faultRow(each: ScheduledFault, at: number, info: FaultNames): HTMLElement {
     const long = translatedMessage(builtInFaults.flag([each], info).long);
     return h(
       'li',
       {},
       h('span', { class: 'quiet' }, moment(each.atNs)),
       h('span', {}, long),
-      // What was only said can't be left undone.
+      // Notes and goals have no effect, so there is no point in removing them.
       isAnnotation(each)
         ? null
         : button(t`Leave out`, t`Leave out: ${long}, at ${moment(each.atNs)}`, () =>
@@ -157,37 +157,37 @@ export class ForksDialog {
     return h(
       'div',
       { class: 'dialog-buttons' },
-      button(t`Trace`, t`Save the trace: detcd replay runs it again, and finds the same digest`, () =>
+      button(t`Trace`, t`Save the trace: detcd replay reproduces it with the same digest`, () =>
         save('trace'),
       ),
-      button(t`Scenario`, t`Save what was done as a scenario of its own: detcd run takes it`, () =>
+      button(t`Scenario`, t`Save the fault schedule as a scenario file for detcd run`, () =>
         save('scenario'),
       ),
-      button(t`Test`, t`Save this very run as a test of vitest`, () => save('test')),
+      button(t`Test`, t`Save this exact run as a Vitest test`, () => save('test')),
       button(t`Link`, t`Copy a link to this run and view (L)`, link),
     );
   }
 }
 
 const rests: readonly (readonly [ForkRest, string])[] = [
-  ['recorded', later('what was recorded happens as it did')],
-  ['nothing', later('nothing but what I do')],
-  ['nemesis', later("the scenario's script goes on and sees the changed world")],
+  ['recorded', translatable('replay the recorded faults')],
+  ['nothing', translatable('only my own faults')],
+  ['nemesis', translatable("the scenario's nemesis continues and reacts to the change")],
 ];
 
-/** Asks how a fork is to go on. */
+/** Prompts for a fork's name and how it continues. */
 export class ForkDialog {
   readonly element = h('dialog', { class: 'fork-dialog', 'aria-labelledby': 'fork-title' });
 
   open(title: string, name: string, choose: (choice: ForkChoice) => void): void {
     const field = h('input', { type: 'text', id: 'fork-name', value: name, autocomplete: 'off' });
     const form = h('form', { method: 'dialog' });
-    const options = rests.map(([rest, words], at) =>
+    const options = rests.map(([rest, label], at) =>
       h(
         'label',
         {},
         h('input', { type: 'radio', name: 'rest', value: rest, checked: at === 0 }),
-        h('span', {}, translated(words)),
+        h('span', {}, translated(label)),
       ),
     );
     form.append(
@@ -197,7 +197,7 @@ export class ForkDialog {
       h(
         'div',
         { class: 'dialog-buttons' },
-        h('button', { type: 'submit', class: 'main', value: 'live' }, t`Go on live from there`),
+        h('button', { type: 'submit', class: 'main', value: 'live' }, t`Continue live from there`),
         h('button', { type: 'submit', class: 'plain', value: 'end' }, t`Run to the end`),
         h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, t`Cancel`),
       ),

@@ -1,6 +1,6 @@
 /**
- * A run that goes on in a worker while a person looks at it. Each answer of the worker brings the events since the last one; all that is drawn
- * is derived anew from the whole trace, so a longer run is redrawn less often. Fetched late.
+ * A run that advances in a worker while the user watches. Each worker response carries the new events. The
+ * model is rebuilt from the whole trace, so longer runs are redrawn less often. Loaded on first use.
  */
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
@@ -19,25 +19,25 @@ import type {
 } from '../model/worker_protocol.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-// --- its pace
+// --- Pacing
 
-/** Virtual seconds per second of the person who looks. */
+/** In virtual seconds per wall-clock second. */
 export const speeds: readonly number[] = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
 const usualSpeed = 0.25;
 
-/** However late a turn comes, as after a sleep of the computer, it makes up for no more than this. */
+/** Caps the wall time that one tick catches up on, for example after the computer sleeps. */
 const turnMsMax = 200;
 
-/** How far to go in a turn that comes so long after the last one. */
+/** Returns the virtual time to advance to after `elapsedMs` of wall time. */
 export function nextNs(nowNs: number, elapsedMs: number, speed: number): number {
   return nowNs + Math.max(1, Math.round(Math.min(elapsedMs, turnMsMax) * speed * 1e6));
 }
 
-/** Deriving what is drawn takes the longer the longer the trace: it may take this share of the time. */
+/** The largest fraction of wall time to spend on rebuilding the model. */
 const redrawShare = 0.3;
 const redrawMsMin = 40;
 
-/** When the picture is made anew after one that took so long. */
+/** Returns how long to wait before the next rebuild, given how long the last one took. */
 export function pauseAfter(tookMs: number): number {
   return Math.max(redrawMsMin, tookMs / redrawShare - tookMs);
 }
@@ -48,23 +48,23 @@ export function speedText(speed: number): string {
 
 // --- the run
 
-/** `model`: there is more to see. `state`: it goes, or rests, or is over, or its speed changed. */
+/** `model`: new events arrived. `state`: the run started, paused, ended or changed speed. */
 type LiveChange = 'model' | 'state';
 
-/** Between two looks whether there is an answer. */
+/** How far `until` advances between checks of its condition. */
 const waitStepNs = 10_000_000;
 
 export class LiveRun {
   model: RunModel;
   nowNs: number;
-  /** The load's end was reached. */
+  /** Whether the workload has ended. */
   over: boolean;
-  going = false;
-  /** Somebody has done something to it. */
+  running = false;
+  /** Whether the user has injected anything. */
   isChanged = false;
   speed = usualSpeed;
-  /** What went wrong with the worker, '' for nothing. */
-  mistake = '';
+  /** The worker's last error message, or ''. */
+  errorMessage = '';
   private readonly simulator: Simulator;
   private readonly trace = new GrowingTrace();
   private last: LiveState;
@@ -83,7 +83,7 @@ export class LiveRun {
     this.model = this.derive();
   }
 
-  /** Opens one and lets it come to `toNs`. Throws an Error whose message is for people. */
+  /** Starts a live run and advances it to `toNs`. Throws an Error with a user-facing message. */
   static async open(spec: RunSpec, fork: ForkPoint | null, toNs: number): Promise<LiveRun> {
     const simulator = new Simulator();
     try {
@@ -99,106 +99,106 @@ export class LiveRun {
     this.listeners.push(listener);
   }
 
-  private tell(change: LiveChange): void {
+  private emit(change: LiveChange): void {
     for (const listener of this.listeners) listener(change);
   }
 
   go(): void {
-    if (this.going || this.over) return;
-    this.going = true;
+    if (this.running || this.over) return;
+    this.running = true;
     this.lastTurnMs = performance.now();
-    this.tell('state');
+    this.emit('state');
     requestAnimationFrame(() => this.turn());
   }
 
   pause(): void {
-    if (!this.going) return;
-    this.going = false;
+    if (!this.running) return;
+    this.running = false;
     this.redraw();
-    this.tell('state');
+    this.emit('state');
   }
 
   setSpeed(speed: number): void {
     this.speed = speed;
-    this.tell('state');
+    this.emit('state');
   }
 
-  /** One turn for each frame that the page draws; none while it is not looked at. */
+  /** Runs once per animation frame, so the run does not advance in a hidden tab. */
   private turn(): void {
-    if (!this.going) return;
+    if (!this.running) return;
     requestAnimationFrame(() => this.turn());
     if (this.simulator.busy) return;
     const nowMs = performance.now();
     const toNs = nextNs(this.nowNs, nowMs - this.lastTurnMs, this.speed);
     this.lastTurnMs = nowMs;
-    void this.ask({ type: 'advance', toNs });
+    void this.send({ type: 'advance', toNs });
   }
 
-  /** Goes on until something happens. */
+  /** Advances to the next trace event. */
   async step(): Promise<void> {
-    await this.ask({ type: 'step' });
+    await this.send({ type: 'step' });
     this.redraw();
-    this.tell('state');
+    this.emit('state');
   }
 
-  /** Goes on, without regard to its speed, until something holds, or for so long at most. */
+  /** Advances at full speed until `holds` returns true, for at most `forNs`. */
   async until(holds: (model: RunModel) => boolean, forNs: number): Promise<void> {
     const endNs = this.nowNs + forNs;
-    while (this.nowNs < endNs && !this.over && this.mistake === '' && !holds(this.model)) {
-      // oxlint-disable-next-line no-await-in-loop -- each step says whether another one is needed
-      await this.ask({ type: 'advance', toNs: Math.min(endNs, this.nowNs + waitStepNs) });
+    while (this.nowNs < endNs && !this.over && this.errorMessage === '' && !holds(this.model)) {
+      // oxlint-disable-next-line no-await-in-loop -- each step determines whether another is needed
+      await this.send({ type: 'advance', toNs: Math.min(endNs, this.nowNs + waitStepNs) });
       this.redraw();
     }
-    this.tell('state');
+    this.emit('state');
   }
 
-  /** Returns how many of the actions made sense now. */
+  /** Injects the actions now, and returns how many were applicable. */
   async act(actions: readonly FaultAction[]): Promise<number> {
     this.isChanged = true;
-    const state = await this.ask({ type: 'act', actions });
+    const state = await this.send({ type: 'act', actions });
     this.redraw();
-    this.tell('state');
+    this.emit('state');
     return state?.done ?? 0;
   }
 
-  /** Goes on to the load's end. */
+  /** Advances to the end of the workload. */
   async toEnd(): Promise<void> {
-    await this.ask({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER });
-    if (this.mistake !== '') throw new Error(this.mistake);
+    await this.send({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER });
+    if (this.errorMessage !== '') throw new Error(this.errorMessage);
   }
 
-  /** The run until now, healed and judged, as a file. */
+  /** Returns the trace file of the run so far, including the recovery phase and the verdict. */
   finish(): Promise<Uint8Array> {
     return this.simulator.finish();
   }
 
   close(): void {
-    this.going = false;
+    this.running = false;
     this.simulator.close();
   }
 
-  private async ask(request: Parameters<Simulator['state']>[0]): Promise<LiveState | null> {
+  private async send(request: Parameters<Simulator['state']>[0]): Promise<LiveState | null> {
     try {
       const state = await this.simulator.state(request);
       this.take(state);
       return state;
     } catch (error) {
-      this.mistake = reasonOf(error);
-      this.going = false;
-      this.tell('state');
+      this.errorMessage = reasonOf(error);
+      this.running = false;
+      this.emit('state');
       return null;
     }
   }
 
   private take(state: LiveState): void {
-    this.mistake = '';
+    this.errorMessage = '';
     this.last = state;
     this.nowNs = state.nowNs;
     this.over = state.over;
     this.trace.append(state.slice);
     this.stale = true;
     if (performance.now() >= this.redrawnMs + this.pauseMs) this.redraw();
-    if (state.over && this.going) this.pause();
+    if (state.over && this.running) this.pause();
   }
 
   private redraw(): void {
@@ -207,7 +207,7 @@ export class LiveRun {
     this.model = this.derive();
     this.redrawnMs = performance.now();
     this.pauseMs = pauseAfter(this.redrawnMs - startMs);
-    this.tell('model');
+    this.emit('model');
   }
 
   private derive(): RunModel {
@@ -218,7 +218,7 @@ export class LiveRun {
 
 type Column = Float64Array | Uint8Array | Uint16Array | Int32Array | Uint32Array;
 
-/** A trace that comes in slices. Rows are only appended, so columns that were given out stay as they are. */
+/** A trace that arrives in slices. It is append-only, so columns returned earlier stay valid. */
 export class GrowingTrace {
   length = 0;
   private timesNs: Float64Array = new Float64Array(4096);
@@ -262,7 +262,7 @@ export class GrowingTrace {
     this.texts += textEnds.length;
   }
 
-  /** What there is now. */
+  /** Returns views of the rows received so far. */
   columns(): TraceColumns {
     const { length, texts } = this;
     const textLength = texts === 0 ? 0 : (this.textEnds[texts - 1] as number);
@@ -293,21 +293,21 @@ function filled<Kind extends Column>(column: Kind, at: number, more: Kind): Kind
   return wide;
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (message: WorkerMessage) => void;
   readonly reject: (error: Error) => void;
 }
 
-/** A worker with one live run, for as long as that is open: one answer for each request, in their order. */
+/** The client for the worker that hosts one live run. Each request gets one response, in order. */
 class Simulator {
   private readonly worker: Worker;
-  private readonly waiting: Waiting[] = [];
+  private readonly waiting: PendingRequest[] = [];
 
-  /** Throws an Error whose message is for people where no worker can be started. */
+  /** Throws an Error with a user-facing message if no worker is available. */
   constructor() {
     const Made = workerClass();
     if (Made === undefined)
-      throw new Error(t`this page can only show recorded runs; live runs need \`detcd view\``);
+      throw new Error(t`this viewer can only show recorded runs; live runs need \`detcd view\``);
     this.worker = new Made();
     this.worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'progress') return;
@@ -316,30 +316,30 @@ class Simulator {
       else next?.resolve(data);
     });
     this.worker.addEventListener('error', (event) => {
-      const error = new Error(event.message || t`the worker that runs scenarios could not be started`);
+      const error = new Error(event.message || t`the simulator worker could not be started`);
       for (const { reject } of this.waiting.splice(0)) reject(error);
     });
   }
 
-  /** Requests that were not answered yet. */
+  /** Whether any request is awaiting its response. */
   get busy(): boolean {
     return this.waiting.length > 0;
   }
 
   async state(request: WorkerRequest): Promise<LiveState> {
-    const answer = await this.ask(request);
-    if (answer.type !== 'state') throw new Error(`the worker answered ${request.type} with ${answer.type}`);
-    return answer;
+    const response = await this.send(request);
+    if (response.type !== 'state') throw new Error(`unexpected worker response ${response.type} to request ${request.type}`);
+    return response;
   }
 
-  /** The run until now as a file. */
+  /** Returns the trace file of the run so far. */
   async finish(): Promise<Uint8Array> {
-    const answer = await this.ask({ type: 'finish' });
-    if (answer.type !== 'result') throw new Error(`the worker answered finish with ${answer.type}`);
-    return answer.bytes;
+    const response = await this.send({ type: 'finish' });
+    if (response.type !== 'result') throw new Error(`unexpected worker response ${response.type} to request finish`);
+    return response.bytes;
   }
 
-  private ask(request: WorkerRequest): Promise<WorkerMessage> {
+  private send(request: WorkerRequest): Promise<WorkerMessage> {
     return new Promise((resolve, reject) => {
       this.waiting.push({ resolve, reject });
       this.worker.postMessage(request, []);

@@ -1,40 +1,40 @@
-/** How an address asks for a live run; the start page has a form that makes one. */
-import { linkWords, liveOptions } from '../model/run_source.ts';
+/** Parses URLs that start a live run. The start page's form builds them. */
+import { linkParams, liveOptions } from '../model/run_source.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
-/** A cluster to which nothing happens but what a person does. */
+/** A scenario with no workload and no faults. */
 const emptyCluster = 'empty-cluster';
 
-/** With an empty list of interventions: the same, but its clients put and get. */
+/** Used with an empty fault schedule for a fault-free cluster whose clients put and get. */
 export const busyCluster = 'calm-days';
 
-/** A live run ends when the person says so, or after this virtual time. */
+/** A live run ends after this much virtual time, unless the user finishes it earlier. */
 export const liveDurationMs = 600_000;
 
-/** Firsts of a live run that one needn't wait for: the cluster starts and elects somebody. */
+/** The virtual time to skip at the start of a live run, while the cluster boots and elects a leader. */
 const headStartNs = 1_500_000_000;
 
 export interface LiveStart {
   readonly spec: RunSpec;
-  /** The run has come so far when it is shown. */
+  /** The virtual time to advance to before showing the run. */
   readonly toNs: number;
-  /** And then further, until somebody leads. */
+  /** Whether to then keep advancing until there is a leader. */
   readonly toLeader: boolean;
 }
 
-/** What an address asks to be started live; null if it asks for none. */
+/** Returns the live run that a URL requests, or null. */
 export function liveStart(address: URL): LiveStart | null {
-  const words = linkWords(address);
-  if (words.get('live') !== 'on') return null;
-  const scenario = words.get('scenario') ?? '';
-  const seed = words.get('seed') ?? '1';
-  const options = { durationMs: liveDurationMs, ...liveOptions(words) };
-  const atNs = Number(words.get('at') ?? Number.NaN);
+  const params = linkParams(address);
+  if (params.get('live') !== 'on') return null;
+  const scenario = params.get('scenario') ?? '';
+  const seed = params.get('seed') ?? '1';
+  const options = { durationMs: liveDurationMs, ...liveOptions(params) };
+  const atNs = Number(params.get('at') ?? Number.NaN);
   const named = atNs > 0 && atNs < options.durationMs * 1e6;
   const toNs = named ? Math.floor(atNs) : headStartNs;
   const toLeader = !named;
   if (scenario !== '') return { spec: { scenario, seed, options }, toNs, toLeader };
-  const busy = words.get('traffic') === 'on';
+  const busy = params.get('traffic') === 'on';
   const empty = { scenario: busy ? busyCluster : emptyCluster, seed, options, faultSchedule: [] };
   return { spec: empty, toNs, toLeader };
 }

@@ -1,24 +1,27 @@
 /**
- * A link that holds all that a run is a function of, so that whoever opens it gets the same run: scenario, seed, sizes, and the list of what was
- * done, packed.
+ * Encodes a run's inputs in a URL, so that opening it reproduces the run: the scenario, seed, options and
+ * compressed fault schedule.
  */
 import * as z from 'zod';
 import { arrayOf } from '../../sim/base/input.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import { parsedJson } from '../../sim/trace/outside.ts';
+import { parseUntrustedJson } from '../../sim/trace/untrusted_input.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
 import { loadSchema } from '../../sim/trace/run_info_schema.ts';
 import { inflated } from '../model/load_protocol.ts';
-import { knobWords, linkWords, liveOptions } from '../model/run_source.ts';
+import { knobsParam, linkParams, liveOptions } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
-/** Of the form of links. */
+/** The version of the link format. */
 const linkVersion = '1';
-/** So many hex digits of a run's digest tell it from every other that a person will ever see. */
+/** The number of hex digits of the digest to put in a link. That is enough to detect a different run. */
 const digestDigits = 8;
 
-/** What a run is a function of, as its file says. With its list: a link to it does not ask the scenario again. */
+/**
+ * Returns the inputs that reproduce a run. They include its fault schedule, so the nemesis does not run
+ * again.
+ */
 export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Required<RunSpec> {
   const { members, clients, durationMs, bugs, load, knobs = {} } = options;
   return {
@@ -36,75 +39,75 @@ export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Req
   };
 }
 
-/** Why the page can't run it again, in a sentence; null if it can. */
+/** Returns the reason why the viewer cannot replay a run, or null if it can. */
 export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly string[]): string | null {
   if (known.length === 0)
-    return t`This page can only show recorded runs: the simulator is not part of it. \`detcd view\` opens one that has it.`;
+    return t`This viewer has no simulator and can only show recorded runs. Use \`detcd view\` to open one that has it.`;
   if (options.source !== undefined)
-    return t`This run is of a scenario of its own (${options.source.file}), which the page does not have. \`detcd fork\` can change it.`;
+    return t`This run uses a scenario file (${options.source.file}) that the viewer does not have. Use \`detcd fork\` to change it.`;
   if (options.imported !== undefined)
-    return t`This run started on imported directories, which the page does not have. \`detcd fork\` can change it.`;
-  if (!known.includes(scenario)) return t`This page's build has no scenario "${scenario}".`;
+    return t`This run started on imported directories that the viewer does not have. Use \`detcd fork\` to change it.`;
+  if (!known.includes(scenario)) return t`This build of the viewer has no scenario "${scenario}".`;
   return null;
 }
 
-/** The words of a link to a run, without the view. */
-export async function runWords(
+/** Returns the URL parameters that identify a run, without view state. */
+export async function runParams(
   { scenario, seed, options, faultSchedule }: RunSpec,
   info: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
   const { members, clients, durationMs, bugs, load, knobs } = options;
-  const words = new URLSearchParams({ v: linkVersion, build: info.build, scenario, seed });
+  const params = new URLSearchParams({ v: linkVersion, build: info.build, scenario, seed });
   const sizes = { members, clients, durationMs };
-  for (const [name, value] of Object.entries(sizes)) if (value !== undefined) words.set(name, String(value));
-  if (bugs !== undefined && bugs.length > 0) words.set('bugs', bugs.join(','));
-  if (knobs !== undefined) words.set('knobs', knobWords(knobs));
+  for (const [name, value] of Object.entries(sizes)) if (value !== undefined) params.set(name, String(value));
+  if (bugs !== undefined && bugs.length > 0) params.set('bugs', bugs.join(','));
+  if (knobs !== undefined) params.set('knobs', knobsParam(knobs));
   if (faultSchedule !== undefined || load !== undefined) {
     const list: PackedList = { faultSchedule: faultSchedule ?? [], ...(load === undefined ? {} : { load }) };
-    words.set('iv', await pack(list));
+    params.set('iv', await pack(list));
   }
-  words.set('digest', info.digest.slice(0, digestDigits));
-  return words;
+  params.set('digest', info.digest.slice(0, digestDigits));
+  return params;
 }
 
-/** What a link asks to be run; null if it names no scenario. Throws PackedListError. */
+/** Returns the run that a link specifies, or null if it names no scenario. Throws PackedListError. */
 export async function specOfLink(address: URL): Promise<RunSpec | null> {
-  const words = linkWords(address);
-  const scenario = words.get('scenario');
+  const params = linkParams(address);
+  const scenario = params.get('scenario');
   if (scenario === null) return null;
-  const spec = { scenario, seed: words.get('seed') ?? '1', options: liveOptions(words) };
-  const packed = words.get('iv');
+  const spec = { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) };
+  const packed = params.get('iv');
   if (packed === null) return spec;
   const { faultSchedule, load } = await unpack(packed);
   return { ...spec, options: { ...spec.options, ...(load === undefined ? {} : { load }) }, faultSchedule };
 }
 
-/** What to say when a link was made of a run that is not the one that came out; null when all is well. */
+/** Returns a warning if the run's digest differs from the one in the link, or null. */
 export function linkMismatch(address: URL, found: Pick<RunInfo, 'build' | 'digest'>): string | null {
-  const words = linkWords(address);
-  const expected = words.get('digest') ?? '';
+  const params = linkParams(address);
+  const expected = params.get('digest') ?? '';
   if (expected === '' || found.digest.startsWith(expected)) return null;
-  const build = words.get('build') ?? t`unknown`;
+  const build = params.get('build') ?? t`unknown`;
   const builds =
     build === found.build
-      ? t`Both say that they are build ${build}, so one of them is not what was published.`
-      : t`It was made with build ${build}; this page is build ${found.build}.`;
+      ? t`Both claim to be build ${build}, so one of them differs from the published build.`
+      : t`It was made with build ${build}; this viewer is build ${found.build}.`;
   return t`This is not the run that the link was made from: its digest begins with ${expected}, this one's is ${found.digest}. ${builds}`;
 }
 
 /**
- * A list of interventions as text that fits into a link: what entries have in common is said once, times are distances, the whole
- * is deflated and written in base64url.
+ * A fault schedule is encoded as the JSON below, then deflated and written in base64url. Each combination of
+ * kind and field names (a form) is listed once, and times are deltas.
  *
- *     [[kind, name, name, ...], ...], [form, ns since the one before, value, value, ...], ...
+ *     [[kind, name, name, ...], ...], [[form index, ns since the previous fault, value, value, ...], ...]
  */
 
-/** A link that was cut short, or written by hand. */
+/** Thrown for a truncated or malformed fault schedule in a link. */
 class PackedListError extends Error {
   override readonly name = 'PackedListError';
 }
 
-/** What a link adds to a scenario and a seed. */
+/** The content of a link's `iv` parameter. */
 interface PackedList {
   readonly faultSchedule: readonly ScheduledFault[];
   readonly load?: readonly ClientLoad[];
@@ -132,24 +135,24 @@ export async function pack({ faultSchedule, load }: PackedList): Promise<string>
   return base64url(new Uint8Array(await new Response(stream).arrayBuffer()));
 }
 
-/** Throws PackedListError. Whether the list can be applied to a run is the simulator's to say. */
+/** Decodes the `iv` parameter. Throws PackedListError. The simulator validates the faults themselves. */
 export async function unpack(packed: string): Promise<PackedList> {
   let value: unknown;
   try {
-    value = parsedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
+    value = parseUntrustedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
   } catch {
     throw new PackedListError(
-      t`iv: expected a list of interventions, found text that is cut short or damaged`,
+      t`iv: expected a fault schedule, found truncated or corrupt data`,
     );
   }
   if (!packedSchema.safeParse(value).success)
-    throw new PackedListError(t`iv: expected a list of interventions, found something else`);
+    throw new PackedListError(t`iv: expected a fault schedule, found something else`);
   const [forms, rows, load] = value as Packed;
   let atNs = 0;
   const faultSchedule = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
     if (kind === undefined || names.length !== values.length)
-      throw new PackedListError(t`iv: expected every intervention to have a form of the list`);
+      throw new PackedListError(t`iv: expected every fault to match one of the listed forms`);
     atNs += sinceNs;
     return { atNs, kind, ...Object.fromEntries(names.map((name, at) => [name, values[at]])) };
   }) as unknown as readonly ScheduledFault[];

@@ -1,4 +1,7 @@
-/** Derives from a trace all that is drawn: once when a file is read, and anew each time that a live run has gone on. */
+/**
+ * Derives everything that the viewer draws from a trace. Runs once per file, and again whenever a live run
+ * advances.
+ */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
@@ -13,7 +16,10 @@ import type { RunColumns } from './run_model.ts';
 import { byKindOf, ColumnTrace, eventsOf, highestOf } from './trace.ts';
 import { msg } from '../../sim/base/message.ts';
 
-/** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
+/**
+ * Validates every lane id and returns the trace. Later steps allocate memory for each lane up to the highest
+ * id.
+ */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
   const refuse = (event: number, lane: number): never => {
@@ -37,10 +43,10 @@ function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   return trace;
 }
 
-/** The first argument of all that is sent. */
+/** The destination is the first argument of all three kinds of send event. */
 const sendTo = argument('send', 'to');
 
-/** Derives the columns in steps, so that one who has no worker can let the page paint between them. */
+/** Builds the columns in steps, so that a caller on the main thread can let the browser paint in between. */
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const trace = placed(info, columns);
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
@@ -74,7 +80,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   };
 }
 
-/** All steps at once: for tests and workers. */
+/** Runs `buildColumns` to completion, for workers and tests. */
 export function columnsOf(info: RunInfo, trace: TraceColumns): RunColumns {
   const steps = buildColumns(info, trace);
   for (;;) {

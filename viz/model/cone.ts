@@ -1,24 +1,27 @@
 /**
- * What happened before what (Lamport 1978), with a crash in the way: of a process, every event comes after those before it; a delivery
- * comes after its send, an answer after its call. What was only in a process's memory or in the page cache dies with a loss of power, so a
- * new life of a member follows not from the end of the life before but from the last write that was on the disk.
+ * The happened-before relation (Lamport 1978), extended to crashes. An event follows the earlier events of
+ * its process, and its cause: a delivery follows its send, and a response its request.
  *
- * With this order a selected event has a cone: everything that it follows from, and everything that follows from it. Within one life the former
- * are a prefix, and the latter are the rest from one event on. So a cone is two cutoffs for each life, and one walk along the causes finds them: no vector per event has to be kept.
+ * A life is one incarnation of a process, from boot to stop. Power loss erases memory and the page cache, so
+ * a new life follows the last durable write, not the end of the previous life.
+ *
+ * An event's causal cone is everything that happened before or after it. Within one life, the past is a
+ * prefix and the future is a suffix. So a cone is two cutoffs per life, and one pass over the causes finds
+ * them without vector clocks.
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
 import type { TraceView } from './trace.ts';
 
-/** The lives of all lanes, and what each begins with. */
+/** The lives (process incarnations) of all lanes, and the links between them. */
 export interface CausalOrder {
-  /** The life that each event belongs to. Every event of the world's lane is a life of its own. */
+  /** The life of each event. Each event on the fault lane is a separate life. */
   readonly lifeOfEvent: Int32Array;
   /** The lane of each life. */
   readonly laneOfLife: Uint16Array;
   /** The first event of each life. */
   readonly starts: Int32Array;
-  /** The event of an earlier life that a life's first event follows from; -1 for none. */
+  /** For each life, the event in an earlier life that it follows, or -1. */
   readonly links: Int32Array;
 }
 
@@ -28,23 +31,23 @@ const syncedFile = argument('syncStart', 'file');
 const syncError = argument('syncDone', 'error');
 const keptSectors = argument('crash', 'keptSectors');
 
-/** What a machine's disk holds, as far as it matters which write was last. */
+/** Tracks the latest writes to a machine's disk, as event indexes. */
 interface Disk {
   /** The last write, durable or not. */
   written: number;
-  /** The last write that no loss of power takes away. */
+  /** The last write that would survive power loss. */
   durable: number;
-  /** Last write by file, since the process began. */
+  /** The last write to each file since the process started. */
   readonly files: Map<number, number>;
-  /** What a sync that is under way covers, by the event of its start. */
+  /** The last write that each running sync covers, by the sync's start event. */
   readonly syncing: Map<number, number>;
 }
 
-/** A lane on its way through the trace. */
+/** One lane's state during the pass over the trace. */
 interface Walker {
   life: number;
   disk: Disk;
-  /** What the next life begins with; -2 while this one goes on. */
+  /** The event that the next life follows (-1 for none), or -2 while the current life is running. */
   next: number;
 }
 
@@ -120,12 +123,12 @@ class Walk {
         this.crash(walker, event);
         break;
       case Kind.stopped:
-        // Everything is on the disk.
+        // A clean shutdown makes everything durable.
         disk.durable = event;
         this.end(walker, event);
         break;
       case Kind.failed:
-        // The process is gone, the machine is not: the page cache lives on.
+        // Only the process died, so the page cache survives.
         this.end(walker, Math.max(disk.written, disk.durable));
         break;
       case Kind.diskFault:
@@ -137,7 +140,7 @@ class Walk {
 
   private crash(walker: Walker, event: number): void {
     const { disk } = walker;
-    // Sectors that the disk had taken before it was asked to sync survive, too.
+    // Unsynced sectors that reached the disk before the crash also survive.
     if (this.trace.arg(event, keptSectors) > 0) disk.durable = Math.max(disk.durable, disk.written);
     disk.written = disk.durable;
     this.end(walker, disk.durable);
@@ -166,7 +169,7 @@ class Walk {
   }
 }
 
-/** One walk over the trace. `memberLanes`: the lane of each member, in the order of their numbers. */
+/** Builds the order in one pass. `memberLanes` lists the members' lanes in order of member number. */
 export function causalOrder(trace: TraceView, memberLanes: readonly number[]): CausalOrder {
   const walk = new Walk(trace, memberLanes);
   walk.run();
@@ -178,18 +181,18 @@ export function causalOrder(trace: TraceView, memberLanes: readonly number[]): C
   };
 }
 
-/** What an event follows from and what follows from it: two cutoffs for every life of every lane. */
+/** An event's causal past and future, as two cutoffs per life. */
 export interface Cone {
   readonly event: number;
-  /** How many messages away the cone ends; Infinity for all of it. */
+  /** The maximum number of message hops, or Infinity. */
   readonly hopsMax: number;
-  /** The last event of each life that the event follows from, itself included; -1 for none. */
+  /** For each life, its last event in the causal past (which includes `event`), or -1. */
   readonly pastEnds: Int32Array;
-  /** The first event of each life that follows from it, itself included; `never` for none. */
+  /** For each life, its first event in the causal future (which includes `event`), or `never`. */
   readonly futureStarts: Int32Array;
 }
 
-/** Beyond every event. */
+/** Greater than every event index. */
 const never = 0x7fffffff;
 
 export function coneOf(trace: TraceView, order: CausalOrder, event: number, hopsMax = Infinity): Cone {
@@ -199,7 +202,7 @@ export function coneOf(trace: TraceView, order: CausalOrder, event: number, hops
   return { event, hopsMax, pastEnds, futureStarts };
 }
 
-/** Backwards, every event below its life's cutoff raises the cutoff of the life that its cause is in. */
+/** Scans backwards. Each event within its life's cutoff raises the cutoff of its cause's life. */
 function wholePast({ causes }: TraceView, order: CausalOrder, event: number): Int32Array {
   const { lifeOfEvent, starts, links } = order;
   const ends = new Int32Array(starts.length).fill(-1);
@@ -237,7 +240,7 @@ function wholeFuture({ causes, length }: TraceView, order: CausalOrder, event: n
   return first;
 }
 
-/** As `wholePast`, with a row of cutoffs for every number of messages. */
+/** Like `wholePast`, but keeps one row of cutoffs per hop count. */
 function nearPast(trace: TraceView, order: CausalOrder, event: number, hopsMax: number): Int32Array {
   const { causes } = trace;
   const { lifeOfEvent, laneOfLife, starts, links } = order;
@@ -286,7 +289,7 @@ function nearFuture(trace: TraceView, order: CausalOrder, event: number, hopsMax
   for (const first of rows) first[lifeOfEvent[event] as number] = event;
   for (let at = event + 1; at < length; at++) {
     const life = lifeOfEvent[at] as number;
-    // Nothing is nearer than what no message lies between.
+    // The event is already reachable in zero hops, which cannot be improved.
     if ((least[life] as number) <= at) continue;
     const cause = causes[at] as number;
     if (cause >= event) lower(cause, life, at);
@@ -308,7 +311,7 @@ export function isInside(order: CausalOrder, cone: Cone, event: number): boolean
   return isPast(order, cone, event) || isFuture(order, cone, event);
 }
 
-/** How many events the cone holds on each side, its own not counted, and on how many lanes. */
+/** The numbers of events and lanes on each side of a cone. The cone's own event is not counted. */
 interface ConeCounts {
   readonly past: number;
   readonly future: number;
@@ -339,17 +342,17 @@ export function countCone(trace: TraceView, order: CausalOrder, cone: Cone): Con
   };
 }
 
-/** A cone as the timeline shows it. */
+/** A cone, prepared for drawing. */
 export interface ShownCone {
   readonly order: CausalOrder;
   readonly cone: Cone;
-  /** By lane, the stretches of time outside of the cone: starts and ends in turn, ascending. */
+  /** For each lane, the time ranges outside the cone, as alternating starts and ends in ascending order. */
   readonly outside: ReadonlyMap<number, readonly number[]>;
 }
 
 const orders = new WeakMap<RunModel, CausalOrder>();
 
-/** Made when a cone is first asked for, and kept with the run. */
+/** Returns a run's causal order, computed on first use and cached. */
 function orderOfRun(model: RunModel): CausalOrder {
   const known = orders.get(model);
   // A live run's trace grows.
@@ -368,7 +371,7 @@ export function shownCone(model: RunModel, event: number, hopsMax: number): Show
   return { order, cone, outside: outsideOf(model, order, cone) };
 }
 
-/** Whether a message's both ends are in the cone; one in flight has only one. */
+/** Whether both ends of a message are in the cone. For a message still in flight, only the send counts. */
 export function holdsMessage(model: RunModel, { order, cone }: ShownCone, row: number): boolean {
   const { sendEvents, endEvents } = model.messages;
   const end = endEvents[row] as number;
@@ -389,7 +392,7 @@ function outsideOf(model: RunModel, order: CausalOrder, cone: Cone): ReadonlyMap
   const nextStart = startsAfter(order, model.durationNs, timesNs);
   for (let life = 0; life < starts.length; life++) {
     const lane = laneOfLife[life] as number;
-    // The world's marks are dimmed one by one.
+    // Flags on the fault lane are dimmed individually.
     if (lane === 0) continue;
     if (!outside.has(lane)) outside.set(lane, []);
     const past = cone.pastEnds[life] as number;
@@ -404,7 +407,7 @@ function outsideOf(model: RunModel, order: CausalOrder, cone: Cone): ReadonlyMap
   return outside;
 }
 
-/** When each life gives way to the next of its lane. */
+/** Returns, for each life, the start time of the next life on its lane, or the end of the run. */
 function startsAfter(
   { laneOfLife, starts }: CausalOrder,
   durationNs: number,

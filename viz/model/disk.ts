@@ -1,9 +1,9 @@
 /**
- * What the disks of members did, as the trace's writes and syncs tell: how long each write waited to be durable, and what is only in the page
- * cache at some moment, as bytes of files and as entries of the log. A crash may take exactly that. How it looks: drawing/disk.ts.
+ * Reconstructs disk state from a trace's writes and syncs: how long each write took to become durable, and
+ * which bytes and log entries a crash could lose at a given time. drawing/disk.ts draws it.
  *
- *     write a    write a    sync a begins    write a    sync a is done
- *     |<---------- one span of the first two ---------------------->|
+ *     write a    write a    sync a starts    write a    sync a completes
+ *     |<---------- one span, covering the first two writes ----------->|
  *                                            |<--- waits for the next sync
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
@@ -12,14 +12,17 @@ import { type LaneProgress, type MemberLife, memberStateAt } from './members.ts'
 import type { RareEvents } from './rare.ts';
 import { byLane, eventsOf, lowerBound, type TraceView } from './trace.ts';
 
-/** One sync of a file: from the first write it covers to its completion. Before `doneNs` a crash may lose those writes. */
+/**
+ * One sync of a file: from the first write it covers to its completion. Before `doneNs` a crash may lose
+ * those writes.
+ */
 export interface SyncSpan {
   readonly writeNs: number;
   readonly startNs: number;
-  /** The completion; the crash that cut it off; or the end of the run. */
+  /** When the sync completed, a crash interrupted it, or the run ended. */
   readonly doneNs: number;
   readonly startEvent: number;
-  /** -1 when it never completed. */
+  /** -1 if the sync never completed. */
   readonly doneEvent: number;
   readonly file: number;
   readonly failed: boolean;
@@ -56,18 +59,20 @@ const doneError = argument('syncDone', 'error');
 
 type Columns = { -readonly [Name in keyof LaneSyncs]: LaneSyncs[Name] };
 
-/** What one disk has under way; few of anything at any time, so that plain lists are the fastest to search. */
+/** Tracks one disk's running syncs. There are few at a time, so linear search is fastest. */
 class LaneDisk {
   private readonly trace: TraceView;
   private readonly syncs: Columns;
-  /** Syncs under way, the first `open` of these: the event that began each, and the first write that it covers. */
+  /**
+   * The start event and first covered write of each running sync. Only the first `open` entries are valid.
+   */
   private readonly openEvents: number[] = [];
   private readonly openWrites: number[] = [];
   private open = 0;
-  /** By file: its first write that no sync covers yet, or -1. */
+  /** For each file, the first write that no sync covers yet, or -1. */
   private readonly firstWrites = new Map<number, number>();
 
-  /** `starts`: how many syncs are begun on this lane. */
+  /** `starts` is the total number of syncs started on this lane. */
   constructor(trace: TraceView, starts: number) {
     this.trace = trace;
     this.syncs = {
@@ -100,7 +105,7 @@ class LaneDisk {
     while (at < this.open && openEvents[at] !== start) at++;
     if (at === this.open) return;
     this.finish(at, this.trace.timesNs[event] as number, event, failed);
-    // The order is kept: what a crash cuts off is listed by its start.
+    // Preserve the order, so that syncs interrupted by a crash are listed by start time.
     for (this.open--; at < this.open; at++) {
       openEvents[at] = openEvents[at + 1] as number;
       openWrites[at] = openWrites[at + 1] as number;
@@ -113,7 +118,7 @@ class LaneDisk {
     this.firstWrites.clear();
   }
 
-  /** Every sync that was begun has ended by then. */
+  /** Ends all running syncs at `atNs` and returns the result. */
   close(atNs: number): LaneSyncs {
     this.cutOff(atNs);
     return this.syncs;
@@ -135,7 +140,7 @@ class LaneDisk {
   }
 }
 
-/** Disk work by lane id. */
+/** Returns the syncs of each lane, by lane id. */
 export function diskWork(trace: TraceView, endOfRunNs: number): ReadonlyMap<number, LaneSyncs> {
   const { kinds, lanes, timesNs, causes } = trace;
   const starts = byLane(trace, eventsOf(trace, 'syncStart'));
@@ -159,55 +164,55 @@ export function diskWork(trace: TraceView, endOfRunNs: number): ReadonlyMap<numb
   return new Map([...disks].map(([lane, disk]) => [lane, disk.close(endOfRunNs)]));
 }
 
-/** A file of a member at a moment: what is in the page cache against what is on the platter. */
+/** How much of a member's file is durable at a point in time. */
 export interface FileState {
   readonly path: string;
-  /** End of the last write, as far as the trace tells. */
+  /** The file's size, as far as the trace shows. */
   readonly bytes: number;
   /** Bytes written and not covered by a completed sync: a crash now may lose them. */
   readonly cachedBytes: number;
-  /** Of those, bytes that a sync under way covers. */
+  /** The part of `cachedBytes` that a running sync covers. */
   readonly syncingBytes: number;
 }
 
 interface DiskState {
-  /** By path. */
+  /** Sorted by path. */
   readonly files: readonly FileState[];
-  /** Syncs up to now that said done and had not done it. */
+  /** The number of syncs so far that reported success without persisting the data. */
   readonly lyingSyncs: number;
-  /** Renames and removals that no sync of a directory has made durable. */
+  /** Renames and removals that no directory sync has made durable. */
   readonly looseNames: readonly string[];
 }
 
 interface OpenFile {
   bytes: number;
   cached: number;
-  /** Start events of syncs under way, and how many bytes each covers. */
+  /** The bytes that each running sync covers, by its start event. */
   readonly syncing: Map<number, number>;
 }
 
-/** As much of a run as the replay of a disk needs. */
+/** The parts of a run needed to replay a disk's history. */
 interface RunOfDisks {
   readonly trace: TraceView;
   readonly machines: readonly Lane[];
   readonly rare: ReadonlyMap<number, RareEvents>;
 }
 
-/** A stretch of a disk's life in one member's machine. */
+/** A range of events during which a disk was in one machine. */
 interface Stay {
   readonly lane: number;
   readonly from: number;
   readonly to: number;
 }
 
-/** The disk in a member's machine right after `event`, replayed from what the trace says of writes and syncs. */
+/** Returns the state of a member's disk right after `event`, by replaying the trace's writes and syncs. */
 export function diskStateAt(model: RunOfDisks, lane: number, event: number): DiskState {
   const replay = new Replay(model.trace);
   for (const stay of staysOf(model, lane, event)) replay.run(stay);
   return replay.finish();
 }
 
-/** Disks can be swapped: where this one was before, oldest first. */
+/** Follows disk swaps backwards, and returns the machines that this disk has been in, oldest first. */
 function staysOf(model: RunOfDisks, lane: number, event: number): Stay[] {
   const stays: Stay[] = [];
   let at = lane;
@@ -303,7 +308,7 @@ class Replay {
     return fresh;
   }
 
-  /** A file's sync makes its bytes durable; a directory's, the names in it. */
+  /** Syncing a file makes its bytes durable. Syncing a directory makes its entries durable. */
   private synced(path: string, start: number, done: boolean): void {
     const file = this.files.get(path);
     if (file === undefined) {
@@ -332,7 +337,7 @@ class Replay {
     file.cached = Math.min(file.cached, size);
   }
 
-  /** What a crash kept of the page cache is on the platter now, the rest is gone: nothing is pending. */
+  /** After a crash nothing is pending: each cached byte either reached the disk or was lost. */
   private crash(): void {
     for (const file of this.files.values()) {
       file.cached = 0;
@@ -342,7 +347,7 @@ class Replay {
   }
 }
 
-/** Where an entry of a member's log is at a moment. A crash loses what is only in the page cache. */
+/** Whether a log entry has reached the disk. A crash may lose any entry that is not `durable`. */
 export type Durability = 'durable' | 'syncing' | 'cached';
 
 export interface LogEntry {
@@ -351,11 +356,11 @@ export interface LogEntry {
   readonly durability: Durability;
   readonly committed: boolean;
   readonly applied: boolean;
-  /** The append that wrote it. */
+  /** The append event that wrote the entry. */
   readonly event: number;
 }
 
-/** As much of a run as tells where the entries of a log are. */
+/** The parts of a run needed to reconstruct a Raft log. */
 interface RunOfLogs {
   readonly trace: TraceView;
   readonly lives: ReadonlyMap<number, MemberLife>;
@@ -373,7 +378,7 @@ export function raftLogAt(
   const { trace } = model;
   const state = memberStateAt(trace, model.lives.get(lane), model.progress.get(lane), event);
   const found: LogEntry[] = [];
-  // Walking back, an append counts only for indexes that no later one replaced and no recovery found missing.
+  // Scanning backwards, ignore indexes that a later append overwrote or that a recovery found missing.
   let below = Infinity;
   let recovered = false;
   for (let at = event; at >= 0 && found.length < entriesMax; at--) {
@@ -405,7 +410,7 @@ export function raftLogAt(
   return found;
 }
 
-/** An append is durable with the first sync of the log that starts after it and succeeds. */
+/** An append becomes durable when a WAL sync that started after it succeeds. */
 function durabilityAt(model: RunOfLogs, lane: number, append: number, event: number): Durability {
   const syncs = model.syncs.get(lane);
   if (syncs === undefined) return 'cached';

@@ -1,6 +1,6 @@
 /**
- * What was done to the world, as far as it lasts: stretches of time in which links were cut, and clocks as faults have left them. What has a
- * flag gets its words in flags.ts. How all this looks: drawing/faults.ts.
+ * Derives the lasting effects of faults: partitions over time, and the state of each clock. flags.ts labels
+ * the individual faults, and drawing/faults.ts draws both.
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
@@ -10,7 +10,10 @@ import { isMachine } from './lanes.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import type { NameOf } from '../../sim/faults/fault.ts';
 
-/** Events that have a flag: what was done, reached, said or broken. A client's note has its place on the client's own lane. */
+/**
+ * Returns the events that get a flag: faults, violations, goals and notes. Clients' notes go on their own
+ * lanes instead.
+ */
 export function flagEvents(trace: TraceView): Int32Array {
   return eventsOf(trace, 'fault', 'violation', 'sometimes', 'note').filter(
     (event) => trace.kinds[event] !== Kind.note || clientNote(trace.text(event, 0)) === null,
@@ -25,22 +28,24 @@ export function withRecovery(schedule: readonly ScheduledFault[], trace: TraceVi
   return atNs > (schedule.at(-1)?.atNs ?? 0) ? [...schedule, { atNs, kind: 'heal' }] : schedule;
 }
 
-/** A stretch of time in which the same links were cut or held. */
+/** A time range in which the same set of links was cut or held. */
 export interface CutSpan {
   readonly startNs: number;
   readonly endNs: number;
-  /** "n1 | n2 n3 n4 n5", "n1 -> n2 n3 cut". */
-  readonly words: string;
-  /** Members outside the largest group that can still talk both ways; they are shaded. */
+  /** Such as "n1 | n2 n3 n4 n5" or "n1 ↛ n2 n3". */
+  readonly label: string;
+  /**
+   * The members to shade: those outside the largest connected group, or else the senders on the cut links.
+   */
   readonly cutOff: readonly number[];
-  /** Groups that can't talk to each other; one group when the cuts are only one-way or partial. */
+  /** The sides of the partition. There is only one group if the partition is one-way or partial. */
   readonly groups: readonly (readonly number[])[];
   readonly held: boolean;
 }
 
-type LinkState = 'cut' | 'hold';
+type LinkState = 'partition' | 'hold';
 
-/** Replays the interventions on the links between machines. */
+/** Replays the fault schedule to find the partitions between machines. */
 export function cutSpans(
   faultSchedule: readonly ScheduledFault[],
   lanes: readonly Lane[],
@@ -56,16 +61,16 @@ export function cutSpans(
   const close = (atNs: number): void => {
     if (open !== null && atNs > sinceNs) spans.push({ ...open, startNs: sinceNs, endNs: atNs });
   };
-  faultSchedule.forEach((intervention, i) => {
-    if (!changeLinks(links, intervention, members)) return;
-    // Both directions of a partition come as two interventions of one moment.
+  faultSchedule.forEach((fault, i) => {
+    if (!changeLinks(links, fault, members)) return;
+    // The two directions of a partition are separate faults with the same time.
     const next = faultSchedule[i + 1];
-    if (next !== undefined && next.atNs === intervention.atNs && isLinkKind(next.kind)) return;
+    if (next !== undefined && next.atNs === fault.atNs && isLinkKind(next.kind)) return;
     const described = describe(links, members, nameOf);
-    const signature = described === null ? '' : described.words;
+    const signature = described === null ? '' : described.label;
     if (signature === before) return;
-    close(intervention.atNs);
-    sinceNs = intervention.atNs;
+    close(fault.atNs);
+    sinceNs = fault.atNs;
     before = signature;
     open = described;
   });
@@ -74,7 +79,7 @@ export function cutSpans(
 }
 
 function isLinkKind(kind: ScheduledFault['kind']): boolean {
-  return kind === 'cut' || kind === 'hold' || kind === 'mend' || kind === 'heal';
+  return kind === 'partition' || kind === 'hold' || kind === 'release' || kind === 'heal';
 }
 
 const linkStride = 1024;
@@ -84,14 +89,14 @@ function changeLinks(links: Map<number, LinkState>, change: ScheduledFault, memb
     links.clear();
     return true;
   }
-  if (change.kind !== 'cut' && change.kind !== 'hold' && change.kind !== 'mend') return false;
-  // What stops only some messages is told by its flag, but parts nobody from anybody.
-  if (change.kind !== 'mend' && change.only !== undefined) return false;
+  if (change.kind !== 'partition' && change.kind !== 'hold' && change.kind !== 'release') return false;
+  // A fault that affects only some message types gets a flag, but is not a partition.
+  if (change.kind !== 'release' && change.only !== undefined) return false;
   for (const from of change.from) {
     for (const to of change.to) {
       if (from === to || from > members || to > members) continue;
       const link = from * linkStride + to;
-      if (change.kind === 'mend') links.delete(link);
+      if (change.kind === 'release') links.delete(link);
       else links.set(link, change.kind);
     }
   }
@@ -108,23 +113,23 @@ function describe(
   const held = [...links.values()].every((state) => state === 'hold');
   const largest = groups[0] ?? [];
   if (groups.length > 1 && acrossOnly(links, groups)) {
-    const words = groups.map((group) => group.map(nameOf).join(' ')).join('  |  ');
+    const label = groups.map((group) => group.map(nameOf).join(' ')).join('  |  ');
     return {
-      words: held ? `held: ${words}` : words,
+      label: held ? `held: ${label}` : label,
       cutOff: groups.slice(1).flat(),
       groups: bySize(groups),
       held,
     };
   }
   return {
-    words: oneWayWords(links, held, nameOf),
+    label: describeOneWay(links, held, nameOf),
     cutOff: groups.length > 1 ? groups.slice(1).flat() : senders(links),
     groups: [largest],
     held,
   };
 }
 
-/** Members that can talk both ways, directly or through others; the largest group first. */
+/** Returns the connected components over links that work in both directions, largest first. */
 function groupsOf(links: ReadonlyMap<number, LinkState>, members: number): number[][] {
   const groups: number[][] = [];
   const seen = new Set<number>();
@@ -150,7 +155,7 @@ function bySize(groups: readonly number[][]): number[][] {
   return groups.toSorted((a, b) => b.length - a.length || (a[0] ?? 0) - (b[0] ?? 0));
 }
 
-/** Whether every pair of different groups is cut both ways: a partition in the plain sense. */
+/** Whether this is a complete partition: every link between different groups is cut in both directions. */
 function acrossOnly(links: ReadonlyMap<number, LinkState>, groups: readonly number[][]): boolean {
   return groups.every((group) =>
     groups.every(
@@ -165,7 +170,7 @@ function senders(links: ReadonlyMap<number, LinkState>): number[] {
   return [...found].toSorted((a, b) => a - b);
 }
 
-function oneWayWords(links: ReadonlyMap<number, LinkState>, held: boolean, nameOf: NameOf): string {
+function describeOneWay(links: ReadonlyMap<number, LinkState>, held: boolean, nameOf: NameOf): string {
   const targets = new Map<number, number[]>();
   for (const link of [...links.keys()].toSorted((a, b) => a - b)) {
     const from = Math.floor(link / linkStride);
@@ -176,26 +181,26 @@ function oneWayWords(links: ReadonlyMap<number, LinkState>, held: boolean, nameO
   return `${held ? 'held: ' : ''}${shown.join(', ')}`;
 }
 
-/** A machine's clock at a moment, as the faults of the run have left it. */
+/** A machine's clock at a point in time, after the faults so far. */
 interface ClockState {
-  /** How far its monotonic time is ahead of the world's; negative: behind. */
+  /** The monotonic clock's offset from true virtual time. Positive means ahead. */
   readonly offsetNs: number;
-  /** How much faster than the world's it runs, in parts per million. */
+  /** The clock's drift in parts per million. Positive means fast. */
   readonly driftPpm: number;
   readonly frozen: boolean;
-  /** By how much its time of day was set forward beside; negative: back. */
+  /** The sum of all steps applied to the wall clock, in addition to the offset. Positive means forward. */
   readonly steppedNs: number;
 }
 
 const million = 1_000_000;
 
-/** What a stretch of the world's time is on a clock with this drift, in whole nanoseconds. */
+/** Converts a duration of virtual time to whole nanoseconds on a clock with this drift. */
 function localElapsed(elapsedNs: number, driftPpm: number): number {
   const rate = million + driftPpm;
   return Math.floor(elapsedNs / million) * rate + Math.floor(((elapsedNs % million) * rate) / million);
 }
 
-/** Right after the world's time `atNs`, every fault of that time included. */
+/** Returns a member's clock state at virtual time `atNs`, including faults at exactly that time. */
 export function clockAt(faultSchedule: readonly ScheduledFault[], member: number, atNs: number): ClockState {
   let localNs = 0;
   let sinceNs = 0;
@@ -219,7 +224,7 @@ export function clockAt(faultSchedule: readonly ScheduledFault[], member: number
   return { offsetNs: localNs - atNs, driftPpm, frozen, steppedNs };
 }
 
-/** A clock that no fault has touched. */
-export function isTrue({ offsetNs, driftPpm, frozen, steppedNs }: ClockState): boolean {
+/** Whether the clock shows true virtual time. */
+export function isAccurate({ offsetNs, driftPpm, frozen, steppedNs }: ClockState): boolean {
   return offsetNs === 0 && driftPpm === 0 && !frozen && steppedNs === 0;
 }

@@ -1,6 +1,6 @@
 /**
- * Flags of the world's lane, and their words. They are made on the page and not by the workers that read files, each of which would have to
- * load the words of all faults.
+ * Builds the labelled flags of the fault lane. This runs on the main thread, so that the load worker does not
+ * have to bundle every fault type's descriptions.
  */
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
@@ -11,28 +11,28 @@ import type { StructuredMessage } from '../../sim/base/message.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { FaultNames } from '../../sim/faults/registry.ts';
 
-/** A flag on the world's lane. */
+/** A marker on the fault lane. */
 export interface Flag {
   readonly atNs: number;
   readonly event: number;
-  /** Interventions of one kind and moment share a flag. */
+  /** Faults of the same kind and time share one flag. */
   readonly events: readonly number[];
   readonly kind: 'fault' | 'repair' | 'violation' | 'goal' | 'note';
-  readonly words: string;
-  /** The translatable form of `words`. */
+  readonly label: string;
+  /** The translatable form of `label`. */
   readonly description?: StructuredMessage;
   readonly short: string;
   /** The translatable form of `short`. */
   readonly shortDescription?: StructuredMessage;
 }
 
-/** What the world's lane shows, in time order: faults, goals reached, violations, notes. */
+/** Returns the flags for faults, reached goals, violations and notes, in time order. */
 export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(trace)): readonly Flag[] {
   const flags: Flag[] = [];
   let pending: { readonly event: number; readonly action: FaultAction }[] = [];
   const flush = (): void => {
     const [first] = pending;
-    if (first !== undefined) flags.push(interventionFlag(trace, run, pending));
+    if (first !== undefined) flags.push(faultFlag(trace, run, pending));
     pending = [];
   };
   for (const i of events) {
@@ -48,14 +48,14 @@ export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(t
       pending.push({ event: i, action });
     } else {
       flush();
-      flags.push(saidFlag(trace, i, kind as number));
+      flags.push(annotationFlag(trace, i, kind as number));
     }
   }
   flush();
   return flags;
 }
 
-function interventionFlag(
+function faultFlag(
   trace: TraceView,
   run: FaultNames,
   group: readonly { readonly event: number; readonly action: FaultAction }[],
@@ -72,22 +72,22 @@ function interventionFlag(
       : actions.every((each) => builtInFaults.isRepair(each))
         ? 'repair'
         : 'fault',
-    words: long.message,
+    label: long.message,
     description: long,
     short: short.message,
     shortDescription: short,
   };
 }
 
-function saidFlag(trace: TraceView, event: number, kind: number): Flag {
-  const words = trace.text(event, 0);
+function annotationFlag(trace: TraceView, event: number, kind: number): Flag {
+  const label = trace.text(event, 0);
   const shown = kind === Kind.violation ? 'violation' : kind === Kind.sometimes ? 'goal' : 'note';
   return {
     atNs: trace.timesNs[event] as number,
     event,
     events: [event],
     kind: shown,
-    words,
+    label,
     short: shown === 'violation' ? 'violation' : '',
   };
 }
@@ -97,11 +97,11 @@ export function withViolations(flags: readonly Flag[], { violations, damage }: V
   const unmatched = [...violations, ...(damage?.expected ?? [])];
   return flags.map((flag) => {
     if (flag.kind !== 'violation' && flag.kind !== 'note') return flag;
-    const candidates = unmatched.filter(({ id }) => id === flag.words);
+    const candidates = unmatched.filter(({ id }) => id === flag.label);
     const description = candidates.find(({ evidence }) => evidence.includes(flag.event)) ?? candidates[0];
     if (description === undefined) return flag;
     unmatched.splice(unmatched.indexOf(description), 1);
-    return { ...flag, words: description.message, description };
+    return { ...flag, label: description.message, description };
   });
 }
 

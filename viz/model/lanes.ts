@@ -1,7 +1,9 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
 import type { Lane } from '../../sim/base/lane.ts';
 
-/** Whether the lane is a machine of any service. Machines have the ids from 1, and the clients follow them. */
+/**
+ * Whether the lane is a machine of any service. Machines have the ids from 1, and the clients follow them.
+ */
 export function isMachine({ kind }: Lane): boolean {
   return kind === 'member' || kind === 'machine';
 }

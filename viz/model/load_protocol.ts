@@ -1,25 +1,27 @@
-/** What the page and the workers that read trace files say to each other, and what each file goes through wherever it is read. */
-import { unpackedBytesMax } from '../../sim/trace/outside.ts';
+/**
+ * The protocol between the viewer and its load worker, and helpers for reading a trace file on either thread.
+ */
+import { decompressedBytesMax } from '../../sim/trace/untrusted_input.ts';
 import type { RunColumns } from './run_model.ts';
 import { msg, MessageError, type StructuredMessage } from '../../sim/base/message.ts';
 
-export type Progress = (words: string) => void;
+export type Progress = (status: string) => void;
 
-/** What the page asks a worker that reads a trace file. */
+/** A request to the load worker to read a trace file. */
 export interface LoadRequest {
   readonly bytes: Uint8Array;
-  /** Whether the page still listens for an error when it has the columns. */
+  /** Whether the worker may send the columns first and report a checksum error afterwards. */
   readonly mayVerifyLate: boolean;
 }
 
-/** What the worker answers. */
+/** A message from the load worker. */
 export type LoadMessage =
-  | { readonly type: 'progress'; readonly words: string }
+  | { readonly type: 'progress'; readonly status: string }
   | { readonly type: 'columns'; readonly columns: RunColumns }
-  /** A sentence for people. */
+  /** A user-facing error. */
   | { readonly type: 'error'; readonly error: StructuredMessage };
 
-/** Every buffer that a plain value holds, once: what a message may hand over instead of copying. */
+/** Returns the distinct ArrayBuffers inside a plain value, for the transfer list of `postMessage`. */
 export function buffersOf(value: unknown): ArrayBuffer[] {
   const found = new Set<ArrayBuffer>();
   visit(value, found);
@@ -32,18 +34,18 @@ function visit(value: unknown, found: Set<ArrayBuffer>): void {
     if (value.buffer instanceof ArrayBuffer) found.add(value.buffer);
   } else if (value instanceof Map) for (const inner of value.values()) visit(inner, found);
   else if (Array.isArray(value)) {
-    // Lists of numbers and texts are long and hold none.
+    // Skip arrays of primitives, which are long and hold no buffers.
     if (typeof value[0] === 'object') for (const inner of value) visit(inner, found);
   } else for (const inner of Object.values(value)) visit(inner, found);
 }
 
-/** The bytes of a trace file without their gzip wrapping, if they have one. Throws an Error whose message is for people. */
+/** Decompresses a trace file if it is gzipped. Throws an Error with a user-facing message. */
 export async function unpack(bytes: Uint8Array): Promise<Uint8Array> {
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) return bytes;
   return inflated(bytes, 'gzip').catch((error: unknown) => {
     if (error instanceof UnpackedError) throw error;
     throw new MessageError(
-      msg('viewer/damaged-gzip', 'expected a gzip stream, found one that is cut short or damaged'),
+      msg('viewer/damaged-gzip', 'expected a gzip stream, found one that is truncated or corrupt'),
     );
   });
 }
@@ -52,14 +54,18 @@ class UnpackedError extends MessageError {}
 
 const sliceBytes = 1 << 16;
 
-/** Unpacks piece by piece, and no further than what the packed bytes are worth. */
+/**
+ * Decompresses incrementally. Throws if the output exceeds the limit for this input size (a decompression
+ * bomb).
+ */
 export async function inflated(packed: Uint8Array, format: CompressionFormat): Promise<Uint8Array> {
-  const bytesMax = unpackedBytesMax(packed.length);
+  const bytesMax = decompressedBytesMax(packed.length);
   let length = 0;
   const pieces: Uint8Array[] = [];
   const { readable, writable } = new DecompressionStream(format);
   const [reader, writer] = [readable.getReader(), writable.getWriter()];
-  // In slices, or all would be unpacked before any of it is counted. What fails is told to the reader, too.
+  // Write in slices, or the whole input would be decompressed before the size check. Write errors also reach
+  // the reader.
   for (let at = 0; at < packed.length; at += sliceBytes)
     writer.write(packed.slice(at, at + sliceBytes)).catch(() => undefined);
   writer.close().catch(() => undefined);
@@ -70,7 +76,7 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
       throw new UnpackedError(
         msg(
           'viewer/decompressed-too-large',
-          'expected at most {bytesMax} bytes behind the packing, found more',
+          'expected at most {bytesMax} bytes after decompression, found more',
           { bytesMax },
         ),
       );
@@ -81,8 +87,8 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
   return whole;
 }
 
-/** Lets the page paint and answer between two pieces of work. */
-export function turn(): Promise<void> {
+/** Yields to the event loop, so that the browser can paint and handle input. */
+export function yieldToBrowser(): Promise<void> {
   return new Promise((resolve) => {
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = () => {

@@ -1,4 +1,5 @@
-// The standalone page has `load_worker_inside.ts` in place of this: there the worker must not be a file to ask for.
+// The standalone build replaces this module with `load_worker_inside.ts`, because it cannot fetch a worker
+// file.
 const workers = import.meta.glob<new () => Worker>('../worker/load_worker.ts', {
   query: '?worker',
   import: 'default',

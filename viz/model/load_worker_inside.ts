@@ -1,4 +1,4 @@
-// Inside the script, so that the standalone page has it without asking for a file.
+// Inlines the worker in the bundle, so that the standalone viewer needs no other file.
 const workers = import.meta.glob<new () => Worker>('../worker/load_worker.ts', {
   query: '?worker&inline',
   import: 'default',

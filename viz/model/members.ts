@@ -1,13 +1,13 @@
 /**
- * What members were: their roles and terms, when they were down or paused, how far they had committed and applied. How that looks:
- * drawing/members.ts.
+ * Derives each member's history: its roles and terms, when it was down or paused, and its commit and applied
+ * indexes. drawing/members.ts draws it.
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { byLane, eventsOf, lowerBound, type TraceView } from './trace.ts';
 
 export const Role = { follower: 0, preCandidate: 1, candidate: 2, leader: 3, learner: 4 } as const;
 
-/** A member in one role and term, from an event until the next change. */
+/** A time range in which a member's role, term and leader stay the same. */
 export interface RoleSpan {
   readonly startNs: number;
   readonly endNs: number;
@@ -18,7 +18,7 @@ export interface RoleSpan {
   readonly leader: number;
 }
 
-/** A member that is down or paused. */
+/** A time range in which a member is down or paused. */
 export interface GapSpan {
   readonly startNs: number;
   readonly endNs: number;
@@ -51,7 +51,7 @@ class LifeBuilder {
 
   boot(event: number, atNs: number): void {
     this.endDown(atNs);
-    // A started member is a follower in the term it kept on disk until an event says otherwise.
+    // Until its next role event, assume that a restarted member is a follower in its last term.
     this.enter(event, atNs, Role.follower, this.lastTerm, 0);
   }
 
@@ -165,13 +165,13 @@ export function progressByLane(trace: TraceView): ReadonlyMap<number, LaneProgre
 export interface MemberState {
   readonly role: RoleSpan | undefined;
   readonly gap: GapSpan | undefined;
-  /** 0 where the trace has not said yet. */
+  /** 0 until the member's first commit event. */
   readonly commit: number;
   readonly applied: number;
   readonly revision: number;
 }
 
-/** What the trace says about a member right after `event`. */
+/** Returns a member's state right after `event`. */
 export function memberStateAt(
   trace: TraceView,
   life: MemberLife | undefined,
@@ -196,7 +196,7 @@ function lastUpTo(events: Int32Array | undefined, event: number): number {
   return at < 0 ? -1 : (events[at] as number);
 }
 
-/** Who leads at the end of a run, and in which term; null when nobody does. */
+/** Returns the leader and its term at the end of the run, or null if there is no leader. */
 export function leaderOf({
   lives,
   durationNs,

@@ -1,21 +1,24 @@
 /**
- * Messages: what their types are for, their flights, how many were under way, and their words. How they are drawn: drawing/messages.ts.
+ * Derives the message table, traffic indexes and message descriptions. drawing/messages.ts draws them.
  *
- * A flight begins with the event that sends it and ends with an event that names that one as its cause. A second ending is a second copy,
- * and a row of its own:
+ * A message's flight starts at its send event and ends at an event whose cause is that send. A duplicate
+ * delivery gets its own row:
  *
  *     event 10  send                   row 0 begins
  *     event 12  deliver    cause 10    row 0 ends
  *     event 15  duplicate  cause 10    row 1: from event 10 to event 15
  *
- * What no event ends is in flight until the run ends.
+ * A message without an ending event is in flight until the run ends.
  */
-import { durationText } from '../../sim/faults/fault.ts';
-import { argument, dropReasons, Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
-import { later, t, translated } from './text.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { argument, dropReasons, Kind, customMessageTypes } from '../../sim/trace/kinds.ts';
+import { translatable, t, translated } from './text.ts';
 import { type Effects, eventsOf, grouped, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
 
-/** What a message is for. One hue per group; heartbeats are thin and grey because they are most of the traffic. */
+/**
+ * Message groups, by purpose. Each has a colour. Heartbeats are thin and grey because they are most of the
+ * traffic.
+ */
 export const groupNames = ['append', 'vote', 'snapshot', 'read', 'client', 'heartbeat'] as const;
 type GroupName = (typeof groupNames)[number];
 
@@ -23,7 +26,7 @@ export const Group = { append: 0, vote: 1, snapshot: 2, read: 3, client: 4, hear
 
 interface MessageType {
   readonly name: string;
-  readonly words: string;
+  readonly label: string;
   readonly group: number;
   readonly response: boolean;
   readonly preVote: boolean;
@@ -31,61 +34,61 @@ interface MessageType {
 
 function messageType(
   name: string,
-  words: string,
+  label: string,
   group: GroupName,
   response = false,
   preVote = false,
 ): MessageType {
-  return { name, words, group: Group[group], response, preVote };
+  return { name, label, group: Group[group], response, preVote };
 }
 
-/** By the numbers of raftpb.MessageType. */
+/** Indexed by raftpb.MessageType. */
 const types: readonly MessageType[] = [
-  messageType('MsgHup', later('start of an election'), 'vote'),
-  messageType('MsgBeat', later('heartbeat tick'), 'heartbeat'),
-  messageType('MsgProp', later('proposal'), 'append'),
-  messageType('MsgApp', later('append'), 'append'),
-  messageType('MsgAppResp', later('append response'), 'append', true),
-  messageType('MsgVote', later('vote request'), 'vote'),
-  messageType('MsgVoteResp', later('vote response'), 'vote', true),
-  messageType('MsgSnap', later('snapshot'), 'snapshot'),
-  messageType('MsgHeartbeat', later('heartbeat'), 'heartbeat'),
-  messageType('MsgHeartbeatResp', later('heartbeat response'), 'heartbeat', true),
-  messageType('MsgUnreachable', later('report of an unreachable member'), 'append'),
-  messageType('MsgSnapStatus', later('snapshot status'), 'snapshot', true),
-  messageType('MsgCheckQuorum', later('quorum check'), 'heartbeat'),
-  messageType('MsgTransferLeader', later('leadership transfer'), 'vote'),
-  messageType('MsgTimeoutNow', later('order to campaign now'), 'vote'),
-  messageType('MsgReadIndex', later('read index request'), 'read'),
-  messageType('MsgReadIndexResp', later('read index response'), 'read', true),
-  messageType('MsgPreVote', later('pre-vote request'), 'vote', false, true),
-  messageType('MsgPreVoteResp', later('pre-vote response'), 'vote', true, true),
+  messageType('MsgHup', translatable('start of an election'), 'vote'),
+  messageType('MsgBeat', translatable('heartbeat tick'), 'heartbeat'),
+  messageType('MsgProp', translatable('proposal'), 'append'),
+  messageType('MsgApp', translatable('append'), 'append'),
+  messageType('MsgAppResp', translatable('append response'), 'append', true),
+  messageType('MsgVote', translatable('vote request'), 'vote'),
+  messageType('MsgVoteResp', translatable('vote response'), 'vote', true),
+  messageType('MsgSnap', translatable('snapshot'), 'snapshot'),
+  messageType('MsgHeartbeat', translatable('heartbeat'), 'heartbeat'),
+  messageType('MsgHeartbeatResp', translatable('heartbeat response'), 'heartbeat', true),
+  messageType('MsgUnreachable', translatable('report of an unreachable member'), 'append'),
+  messageType('MsgSnapStatus', translatable('snapshot status'), 'snapshot', true),
+  messageType('MsgCheckQuorum', translatable('quorum check'), 'heartbeat'),
+  messageType('MsgTransferLeader', translatable('leadership transfer'), 'vote'),
+  messageType('MsgTimeoutNow', translatable('order to campaign now'), 'vote'),
+  messageType('MsgReadIndex', translatable('read index request'), 'read'),
+  messageType('MsgReadIndexResp', translatable('read index response'), 'read', true),
+  messageType('MsgPreVote', translatable('pre-vote request'), 'vote', false, true),
+  messageType('MsgPreVoteResp', translatable('pre-vote response'), 'vote', true, true),
 ];
 
-/** Numbers of our own, above raftpb's, for what travels between clients and members. */
+/** The viewer's own type numbers, above raftpb's, for client requests and responses. */
 const requestType = 40;
 const responseType = 41;
-const clientRequest = messageType('request', later('client request'), 'client');
-const clientResponse = messageType('response', later('client response'), 'client', true);
+const clientRequest = messageType('request', translatable('client request'), 'client');
+const clientResponse = messageType('response', translatable('client response'), 'client', true);
 
-/** `own`: names that a system of one's own gave its messages (`RunInfo.messageTypes`). */
+/** Looks up a message type. `own` lists a custom service's type names (`RunInfo.messageTypes`). */
 export function typeOf(number: number, own: readonly string[] = []): MessageType {
   if (number === requestType) return clientRequest;
   if (number === responseType) return clientResponse;
-  const name = isOwn(number) ? own[number - ownMessageTypes.first] : undefined;
+  const name = isOwn(number) ? own[number - customMessageTypes.first] : undefined;
   if (name !== undefined) return messageType(name, name, 'append');
   return types[number] ?? messageType(`type ${number}`, t`message of type ${number}`, 'append');
 }
 
 export const Outcome = { delivered: 0, dropped: 1, inFlight: 2 } as const;
 
-/** Every flight of a message, in the order of sending; a duplicate is a row of its own after the first. */
+/** One row per message, in send order. A duplicate has its own row, right after the original. */
 export interface MessageTable {
   readonly length: number;
   readonly sentNs: Float64Array;
-  /** When it arrived or was lost; the end of the run while in flight. */
+  /** When the message was delivered or dropped, or the end of the run if it is still in flight. */
   readonly endNs: Float64Array;
-  /** Largest `endNs` up to and including a row: where a search for flights that are still under way may begin. */
+  /** The running maximum of `endNs`. Binary search on it finds the first row that may still be in flight. */
   readonly latestEndNs: Float64Array;
   readonly sendEvents: Int32Array;
   /** -1 while in flight. */
@@ -96,16 +99,16 @@ export interface MessageTable {
   readonly groups: Uint8Array;
   readonly outcomes: Uint8Array;
   readonly copies: Uint8Array;
-  /** Row of the message an event begins or ends, -1 for other events. */
+  /** For each event, the row of the message that it starts or ends, or -1. */
   readonly rowOfEvent: Int32Array;
-  /** What a lost message's flight would usually have taken; messages lost on departure are drawn half that far. */
+  /** The median latency. A message dropped at the sender is drawn for half of this time. */
   readonly typicalFlightNs: number;
   /** See `typeOf`. */
   readonly ownTypes?: readonly string[];
 }
 
 interface Ends {
-  /** Last ending event by send event, 0 for none yet (event 0 never ends a message). */
+  /** For each send event, its first ending event, or 0 for none (event 0 never ends a message). */
   readonly first: Int32Array;
   readonly more: Map<number, number[]>;
   extra: number;
@@ -191,7 +194,7 @@ function fillRow(
   table.sendEvents[row] = send;
   table.endEvents[row] = end;
   table.from[row] = trace.lanes[send] as number;
-  // Members' and clients' lanes bear their numbers on the network.
+  // A lane's id is also its network endpoint number.
   table.to[row] = end < 0 ? trace.arg(send, sendTo) : (trace.lanes[end] as number);
   table.types[row] = type;
   table.groups[row] = typeOf(type).group;
@@ -214,20 +217,26 @@ function typicalFlight(table: Filling): number {
   return Math.max(1, flights[flights.length >> 1] ?? 1_000_000);
 }
 
-/** Where a flight visibly ends: a message lost at once still leaves its sender, or nobody would see it. */
+/**
+ * Returns the time at which a message's arrow ends. A message dropped at once gets a minimum length, to be
+ * visible.
+ */
 export function visibleEndNs(table: MessageTable, row: number): number {
   const endNs = table.endNs[row] as number;
   if (table.outcomes[row] !== Outcome.dropped) return endNs;
   return Math.max(endNs, (table.sentNs[row] as number) + table.typicalFlightNs / 2);
 }
 
-/** Rows [first, end) that hold every flight which touches the stretch of time (and some that do not). */
+/**
+ * Returns a row range [first, end) that includes every message overlapping the time range, and possibly
+ * others.
+ */
 export function rowsTouching(table: MessageTable, startNs: number, endNs: number): readonly [number, number] {
   const first = lowerBound(table.latestEndNs, startNs - table.typicalFlightNs);
   return [first, Math.max(first, lowerBound(table.sentNs, endNs))];
 }
 
-/** The rows that do touch it, up to `limit`; callers learn from the length whether there were more. */
+/** Returns up to `limit` rows that overlap the time range. A result of that length may be truncated. */
 export function messagesTouching(
   table: MessageTable,
   startNs: number,
@@ -242,7 +251,7 @@ export function messagesTouching(
   return rows;
 }
 
-/** Times of the messages of each group that a lane sent and received, for density at any zoom. */
+/** Time indexes of a lane's sent and received messages, for the density view. */
 export interface LaneTraffic {
   /** By group number. */
   readonly sent: readonly TimeIndex[];
@@ -251,7 +260,7 @@ export interface LaneTraffic {
 
 const groups = groupNames.length;
 
-/** Traffic by lane id: the events that begin and end flights, sorted by lane, direction and group. Each sort stays in the order of time. */
+/** Buckets send and delivery events by lane, direction and group. Each bucket stays in time order. */
 export function trafficByLane(messages: MessageTable, eventTimesNs: Float64Array): readonly LaneTraffic[] {
   const { rowOfEvent, sendEvents, endEvents, from, to, outcomes } = messages;
   const sorts = new Int32Array(rowOfEvent.length).fill(-1);
@@ -281,17 +290,17 @@ export function trafficByLane(messages: MessageTable, eventTimesNs: Float64Array
   }));
 }
 
-/** What travels on one directed link at a moment. */
+/** The messages in flight on one directed link. */
 export interface LinkTraffic {
   readonly from: number;
   readonly to: number;
-  /** Message rows under way, the first sent first. */
+  /** Message rows, in send order. */
   readonly rows: readonly number[];
 }
 
 /**
- * Links with something in flight right after `event`, by sender and receiver. A message that is going to be lost on the way is among them
- * until it is; one that a cut took at once never was under way.
+ * Returns the links that have messages in flight right after `event`, sorted by sender and receiver. A
+ * message counts until it is delivered or dropped, so one that a partition drops at the sender never counts.
  */
 export function inFlightAt(
   { messages, trace }: { readonly messages: MessageTable; readonly trace: TraceView },
@@ -312,7 +321,7 @@ export function inFlightAt(
   return [...links.values()].sort((a, b) => a.from - b.from || a.to - b.to);
 }
 
-/** Events of one time have an order, too. */
+/** Compares event indexes instead of times, because several events can share a timestamp. */
 function isUnderWay(messages: MessageTable, row: number, event: number): boolean {
   const send = messages.sendEvents[row] as number;
   const end = messages.endEvents[row] as number;
@@ -329,25 +338,25 @@ const dropReason = argument('drop', 'reason');
 const requestDropReason = argument('requestDrop', 'reason');
 const requestOperation = argument('requestSend', 'operation');
 
-const reasonWords: Readonly<Record<string, string>> = {
-  loss: later('the network lost it'),
-  partition: later('the link was cut'),
-  targetDown: later('the receiver was down'),
-  queueFull: later('the queue was full'),
-  corrupt: later('it was corrupted on its way'),
-  restarted: later('the receiver had restarted'),
-  reset: later('its connection was reset'),
+const reasonLabels: Readonly<Record<string, string>> = {
+  loss: translatable('the network lost it'),
+  partition: translatable('the link was cut'),
+  targetDown: translatable('the receiver was down'),
+  queueFull: translatable('the queue was full'),
+  corrupt: translatable('it was corrupted in transit'),
+  restarted: translatable('the receiver had restarted'),
+  reset: translatable('its connection was reset'),
 };
 
-const isOwn = (type: number): boolean => type >= ownMessageTypes.first;
+const isOwn = (type: number): boolean => type >= customMessageTypes.first;
 
-/** A few characters for an arrow's label: "append 12 +3", "vote t4", "op 17". */
+/** Returns a short arrow label, such as "append 12 +3", "vote? term 4" or "op 17". */
 export function messageChip(trace: TraceView, messages: MessageTable, row: number): string {
   const send = messages.sendEvents[row] as number;
   const type = messages.types[row] as number;
   if (trace.kinds[send] !== Kind.send) return t`op ${trace.arg(send, requestOperation)}`;
-  const { name, words } = typeOf(type, messages.ownTypes);
-  if (isOwn(type)) return words;
+  const { name, label } = typeOf(type, messages.ownTypes);
+  if (isOwn(type)) return label;
   const term = trace.arg(send, sendTerm);
   const index = trace.arg(send, sendIndex);
   const entries = trace.arg(send, sendEntries);
@@ -366,41 +375,41 @@ export function messageChip(trace: TraceView, messages: MessageTable, row: numbe
     case 'MsgPreVoteResp':
       return reject === '' ? t`pre-vote yes` : t`pre-vote no`;
     default:
-      return translated(words);
+      return translated(label);
   }
 }
 
-/** A message in a sentence: "append from n1 to n2, 1.2 ms on its way; term 3, index 12, 1 entry". */
-export function messageSentence(
+/** Describes a message, such as "append from n1 to n2, 1.2 ms in flight; term 3, index 12". */
+export function describeMessageRow(
   trace: TraceView,
   messages: MessageTable,
   row: number,
   nameOf: (lane: number) => string,
 ): string {
   const send = messages.sendEvents[row] as number;
-  const { words } = typeOf(messages.types[row] as number, messages.ownTypes);
+  const { label } = typeOf(messages.types[row] as number, messages.ownTypes);
   const [from, to] = [nameOf(messages.from[row] as number), nameOf(messages.to[row] as number)];
-  const copy = messages.copies[row] === 1 ? t` (a second copy)` : '';
-  return t`${translated(words)} from ${from} to ${to}${copy}, ${fateWords(trace, messages, row)}${detailWords(trace, send)}`;
+  const copy = messages.copies[row] === 1 ? t` (duplicate)` : '';
+  return t`${translated(label)} from ${from} to ${to}${copy}, ${describeOutcome(trace, messages, row)}${describeDetails(trace, send)}`;
 }
 
-function fateWords(trace: TraceView, messages: MessageTable, row: number): string {
-  const flight = durationText((messages.endNs[row] as number) - (messages.sentNs[row] as number));
-  if (messages.outcomes[row] === Outcome.inFlight) return t`still on its way when the run ended`;
-  if (messages.outcomes[row] === Outcome.delivered) return t`${flight} on its way`;
-  return t`lost: ${dropWords(trace, messages.endEvents[row] as number)}`;
+function describeOutcome(trace: TraceView, messages: MessageTable, row: number): string {
+  const flight = formatShortDuration((messages.endNs[row] as number) - (messages.sentNs[row] as number));
+  if (messages.outcomes[row] === Outcome.inFlight) return t`still in flight when the run ended`;
+  if (messages.outcomes[row] === Outcome.delivered) return t`${flight} in flight`;
+  return t`lost: ${describeDrop(trace, messages.endEvents[row] as number)}`;
 }
 
-/** Why a drop event happened, in words. */
-function dropWords(trace: TraceView, event: number): string {
+/** Describes the reason for a drop event. */
+function describeDrop(trace: TraceView, event: number): string {
   const position = trace.kinds[event] === Kind.drop ? dropReason : requestDropReason;
   const reason = dropReasons[trace.arg(event, position)] ?? '';
-  return translated(reasonWords[reason] ?? later('for an unknown reason'));
+  return translated(reasonLabels[reason] ?? translatable('for an unknown reason'));
 }
 
-function detailWords(trace: TraceView, send: number): string {
+function describeDetails(trace: TraceView, send: number): string {
   if (trace.kinds[send] !== Kind.send) return t` (operation ${trace.arg(send, requestOperation)})`;
-  // What a system says of its own message is a line of the log right behind it.
+  // A custom service describes its message in the log event that directly follows the send.
   if (isOwn(trace.arg(send, argument('send', 'type'))))
     return trace.kinds[send + 1] === Kind.log && trace.causes[send + 1] === send
       ? `: ${trace.text(send + 1, argument('log', 'text'))}`
@@ -413,7 +422,7 @@ function detailWords(trace: TraceView, send: number): string {
   return `; ${parts.join(', ')}`;
 }
 
-/** The other end of what an event begins or ends: a message, a sync, an operation. -1 for none. */
+/** Returns the event at the other end of a message, sync or operation, or -1. */
 export function otherEnd(trace: TraceView, messages: MessageTable, effects: Effects, event: number): number {
   const row = messages.rowOfEvent[event] ?? -1;
   if (row >= 0) {

@@ -1,13 +1,13 @@
 /**
- * What clients' scripts wrote down. These notes are events of the world; here they find their client's lane and their words. They are drawn
- * with the client's operations: drawing/operations.ts.
+ * Parses the notes that workloads record. The trace has them on the fault lane, and this module assigns each
+ * to its client's lane. drawing/operations.ts draws them.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { plainName, t } from './text.ts';
 import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
-/** What a client's script wrote down of what it did or saw: "c6 v2-watch-cleared {...}". There may be thousands. */
+/** A workload's note, such as "c6 v2-watch-cleared {...}". A run may have thousands. */
 interface ClientNote {
   /** The client's name. */
   readonly client: string;
@@ -17,7 +17,7 @@ interface ClientNote {
 
 const shape = /^(c\d+) ([\w-]+) ([[{"].*|true|false|null|-?[\d.]+)$/s;
 
-/** Null for what the story itself says. */
+/** Parses a client's note. Returns null for other notes, such as the nemesis's. */
 export function clientNote(text: string): ClientNote | null {
   const [, client, topic, json] = shape.exec(text) ?? [];
   if (client === undefined || topic === undefined || json === undefined) return null;
@@ -28,7 +28,7 @@ export function clientNote(text: string): ClientNote | null {
   }
 }
 
-/** When each client noted something, by its lane. */
+/** Indexes the notes and log lines by the lane that shows them. */
 export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyMap<number, TimeIndex> {
   const builders = new Map<number, TimeIndexBuilder>();
   for (const event of eventsOf(trace, 'note', 'log')) {
@@ -53,21 +53,21 @@ export function noteLane(trace: TraceView, lanes: readonly Lane[], event: number
 
 const valuesMax = 7;
 const textMax = 60;
-/** What joins notes to each other, and moments that the event has already. */
-const silent = /^id$|Ns$|Sequence$/;
+/** Fields to omit from descriptions: ids, timestamps and sequence numbers. */
+const omittedFields = /^id$|Ns$|Sequence$/;
 
-/** "c6 notes: v2 watch cleared; wait index 36, etcd index 1270". */
-export function noteWords({ client, topic, data }: ClientNote): string {
+/** Describes a note, such as "c6 notes: v2 watch cleared; wait index 36, etcd index 1270". */
+export function describeNote({ client, topic, data }: ClientNote): string {
   const values = [...valuesOf(data)].slice(0, valuesMax);
-  const told = values.length === 0 ? '' : `; ${values.join(', ')}`;
-  return t`${client} notes: ${topic.replaceAll('-', ' ')}${told}`;
+  const details = values.length === 0 ? '' : `; ${values.join(', ')}`;
+  return t`${client} notes: ${topic.replaceAll('-', ' ')}${details}`;
 }
 
-/** Those that say something, from the outside inwards. */
+/** Yields the informative fields of a note, outer fields first. */
 function* valuesOf(data: unknown): Generator<string, void> {
   if (data === null) return;
   if (typeof data !== 'object') return yield JSON.stringify(data).slice(0, textMax);
-  const entries = Object.entries(data).filter(([name]) => !silent.test(name));
+  const entries = Object.entries(data).filter(([name]) => !omittedFields.test(name));
   for (const [name, value] of entries) {
     if (typeof value === 'object' || value === false) continue;
     const text = String(value);

@@ -1,4 +1,4 @@
-/** An operation's way through the cluster, found along the causes of events: what was done for it, and by whom. */
+/** Traces an operation's path through the cluster by following event causes. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { memberStateAt } from './members.ts';
@@ -6,28 +6,31 @@ import { isWrite, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
 import { lowerBound } from './trace.ts';
 
-/** What a member did for an operation. */
+/** A step that a member performs for an operation. */
 export type PathStep =
-  'request' | 'proposal' | 'append' | 'fsync' | 'commit' | 'apply' | 'read index' | 'answer';
+  'request' | 'proposal' | 'append' | 'fsync' | 'commit' | 'apply' | 'read index' | 'response';
 
 export interface PathEvent {
   readonly event: number;
   readonly step: PathStep;
 }
 
-/** The way of an operation through the cluster: what served it, from its request to its answer. */
+/** The events and messages that served an operation, from its request to its response. */
 export interface OperationPath {
   readonly operation: number;
   /** Ascending. */
   readonly events: readonly PathEvent[];
-  /** Rows of the messages that carried it. */
+  /** Rows in the message table. */
   readonly messages: readonly number[];
 }
 
-/** More than any entry needs in a cluster of nine; a leader that resends for long would light up everything. */
+/**
+ * Enough for any entry in a nine-member cluster. The limit keeps long retransmissions from highlighting
+ * everything.
+ */
 const eventsMax = 400;
 
-const answersOfQuorum = new Set(['MsgAppResp', 'MsgHeartbeatResp'].map((name) => number(name)));
+const ackTypes = new Set(['MsgAppResp', 'MsgHeartbeatResp'].map((name) => number(name)));
 const readIndexTypes = new Set(['MsgReadIndex', 'MsgReadIndexResp'].map((name) => number(name)));
 const proposalType = number('MsgProp');
 
@@ -36,13 +39,13 @@ function number(name: string): number {
 }
 
 /**
- * Follows the causes from the operation's invocation: its request, the proposal, the appends and fsyncs of each member, the quorum's
- * answers, or the ReadIndex round. Of the quorum's answers only the one goes on that let the answer out; the others tell the leader
- * nothing that the operation waited for.
+ * Follows causes forward from the invocation: the request, the proposal, each member's append and fsync, and
+ * the acknowledgements or the ReadIndex round. The search continues past an acknowledgement only if it
+ * triggered the client's response.
  */
 export function operationPath(model: RunModel, operation: Operation): OperationPath {
   const { effects, messages } = model;
-  const answerChain = ancestorsOfAnswer(model, operation);
+  const responseChain = ancestorsOfResponse(model, operation);
   const found = new Map<number, PathStep>();
   const rows = new Set<number>();
   const queue = [operation.invokeEvent];
@@ -52,11 +55,12 @@ export function operationPath(model: RunModel, operation: Operation): OperationP
     if (row >= 0) rows.add(row);
     const step = stepOf(model, event);
     if (step !== null) found.set(event, step);
-    if (isQuorumAnswer(model, event) && !answerChain.has(event)) continue;
-    for (const effect of effects.of(event)) if (isOnPath(model, effect, answerChain)) queue.push(effect);
+    if (isAck(model, event) && !responseChain.has(event)) continue;
+    for (const effect of effects.of(event)) if (isOnPath(model, effect, responseChain)) queue.push(effect);
   }
-  // What let the answer out may have come about for another operation: one append can answer for many.
-  for (const event of answerChain) {
+  // The events that triggered the response may stem from another operation, because one append can cover
+  // many.
+  for (const event of responseChain) {
     const row = messages.rowOfEvent[event] ?? -1;
     if (row >= 0) rows.add(row);
     const step = stepOf(model, event);
@@ -70,8 +74,8 @@ export function operationPath(model: RunModel, operation: Operation): OperationP
   return { operation: operation.id, events, messages: [...rows].sort((a, b) => a - b) };
 }
 
-/** The operation's answer and, back along the causes, what let it out. */
-function ancestorsOfAnswer({ trace }: RunModel, operation: Operation): ReadonlySet<number> {
+/** Returns the event that sends the operation's response, and its chain of causes. */
+function ancestorsOfResponse({ trace }: RunModel, operation: Operation): ReadonlySet<number> {
   const chain = new Set<number>();
   for (let event = operation.returnEvent; event > operation.invokeEvent; event--) {
     if (trace.kinds[event] !== Kind.responseSend || trace.arg(event, 1) !== operation.id) continue;
@@ -81,20 +85,20 @@ function ancestorsOfAnswer({ trace }: RunModel, operation: Operation): ReadonlyS
   return chain;
 }
 
-/** What an input brings about beside is not of this operation: other appends, news of the commit index, log lines. */
-function isOnPath({ trace }: RunModel, event: number, answerChain: ReadonlySet<number>): boolean {
+/** Filters out unrelated effects of the same input: other appends, commit index updates and log lines. */
+function isOnPath({ trace }: RunModel, event: number, responseChain: ReadonlySet<number>): boolean {
   const kind = trace.kinds[event] as number;
-  if (answerChain.has(event)) return true;
+  if (responseChain.has(event)) return true;
   if (kind === Kind.write || kind === Kind.log || kind === Kind.return) return false;
   const cause = trace.causes[event] as number;
   const causeKind = trace.kinds[cause] as number;
-  // An answer of the quorum lets out the operation's answer and much else.
-  if (causeKind === Kind.deliver && answersOfQuorum.has(trace.arg(cause, 1))) return false;
+  // An acknowledgement that completes a quorum triggers much more than this operation's response.
+  if (causeKind === Kind.deliver && ackTypes.has(trace.arg(cause, 1))) return false;
   return true;
 }
 
-function isQuorumAnswer({ trace }: RunModel, event: number): boolean {
-  return trace.kinds[event] === Kind.deliver && answersOfQuorum.has(trace.arg(event, 1));
+function isAck({ trace }: RunModel, event: number): boolean {
+  return trace.kinds[event] === Kind.deliver && ackTypes.has(trace.arg(event, 1));
 }
 
 function stepOf({ trace }: RunModel, event: number): PathStep | null {
@@ -106,7 +110,7 @@ function stepOf({ trace }: RunModel, event: number): PathStep | null {
     case Kind.syncDone:
       return 'fsync';
     case Kind.responseSend:
-      return 'answer';
+      return 'response';
     case Kind.send: {
       const type = trace.arg(event, 1);
       if (type === proposalType) return 'proposal';
@@ -117,7 +121,7 @@ function stepOf({ trace }: RunModel, event: number): PathStep | null {
   }
 }
 
-/** Where each member learned that the entry is committed, and where it applied it. */
+/** Adds the events at which each member committed and applied the entry. */
 function addProgress({ trace, progress, lives }: RunModel, found: Map<number, PathStep>): void {
   const append = Math.min(...[...found].flatMap(([event, step]) => (step === 'append' ? [event] : [])));
   if (append === Infinity) return;
@@ -131,7 +135,7 @@ function addProgress({ trace, progress, lives }: RunModel, found: Map<number, Pa
   }
 }
 
-/** The first event after `after` that says an index from `index` on. */
+/** Returns the position in `events` of the first event from `after` on whose index is at least `index`. */
 function firstReaching(trace: RunModel['trace'], events: Int32Array, after: number, index: number): number {
   let at = lowerBound(events, after);
   while (at < events.length && trace.arg(events[at] as number, 0) < index) at++;

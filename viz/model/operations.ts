@@ -1,16 +1,16 @@
 /**
- * What clients asked for: every operation from its invocation to its return, its words, and its place in the order that the checker found.
- * How it looks: drawing/operations.ts. Its way through the cluster: operation_path.ts.
+ * Derives client operations from a trace, with their labels and linearization points. drawing/operations.ts
+ * draws them, and operation_path.ts traces them through the cluster.
  *
- * A checker says in which order the operations of a key took effect, but not when. To be drawn each needs a moment, within the operation and
- * not before its predecessor's. Here the order is put, get:
+ * The checker reports the order in which a key's operations took effect, but not when. For drawing, each
+ * operation gets a time within its interval that is not before its predecessor's. Here the order is put, get:
  *
  *     put x = 1   0 |--------------------| 10    earliest 0, latest 6 (the get's): drawn at 3
  *     get x             4 |---| 6                earliest 4, latest 6: drawn at 5
  */
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { later } from './text.ts';
+import { translatable } from './text.ts';
 import { eventsOf, lowerBound, type TraceView } from './trace.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
@@ -23,22 +23,22 @@ export interface Operation {
   readonly process: number;
   readonly kind: number;
   readonly key: string;
-  /** "put x = 3". */
-  readonly words: string;
-  /** "= 3", "done", "unknown: timed out"; '' while open. */
+  /** Such as "put x = 3". */
+  readonly label: string;
+  /** Such as "= 3", "done" or "unknown: timed out". Empty until the operation returns. */
   readonly result: string;
   readonly invokeEvent: number;
-  /** -1 when it never returned. */
+  /** -1 if the operation never returned. */
   readonly returnEvent: number;
   readonly startNs: number;
-  /** When it returned or its client gave up; the end of the run when neither. */
+  /** When the operation returned or timed out, or else the end of the run. */
   readonly endNs: number;
   readonly status: number;
-  /** The violation that says it can't be placed, if any. */
+  /** The violation that blames this operation, if any. */
   readonly illegal: Violation | null;
-  /** Where the checker's order places it, -1 where it has no place. */
+  /** The linearization point, or -1 if there is none. */
   readonly placeNs: number;
-  /** Its number in that order per key, from 1; 0 for none. */
+  /** The position in its key's linearization order, from 1, or 0 if it has none. */
   readonly order: number;
   readonly orderOf: number;
 }
@@ -60,7 +60,7 @@ export interface OperationColumns {
   readonly startNs: Float64Array;
   readonly endNs: Float64Array;
   readonly statuses: Uint8Array;
-  readonly places: Places;
+  readonly places: LinearizationPoints;
   /** Ids ascending, and the row of each. */
   readonly sortedIds: Int32Array;
   readonly rowsById: Int32Array;
@@ -71,7 +71,7 @@ export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: nu
   const invokeEvents = eventsOf(trace, 'invoke');
   const ids = invokeEvents.map((event) => trace.arg(event, invokeOperation));
   const rowsById = ids.map((_, row) => row);
-  // They are counted as they are invoked, so there is rarely anything to sort.
+  // Ids are assigned in invocation order, so sorting is rarely needed.
   if (ids.some((id, row) => row > 0 && id < (ids[row - 1] as number)))
     rowsById.sort((a, b) => (ids[a] as number) - (ids[b] as number) || a - b);
   const sortedIds = rowsById.map((row) => ids[row] as number);
@@ -120,14 +120,14 @@ function rowsByLane(lanes: Uint16Array): ReadonlyMap<number, Int32Array> {
 
 const noRows = new Int32Array(0);
 
-/** Operations by row; what is shown of one is made when it is first asked for. */
+/** Access to operations by row or id. Each `Operation` object is built on first use. */
 export class OperationTable {
   readonly length: number;
   readonly columns: OperationColumns;
   private readonly trace: TraceView;
   private readonly made = new Map<number, Operation>();
   private readonly illegal = new Map<number, Violation>();
-  /** Asked of every operation in every picture. */
+  /** A flag per row, because every frame checks every visible operation. */
   private readonly illegalRows: Uint8Array;
 
   constructor(columns: OperationColumns, trace: TraceView, info: RunInfo) {
@@ -152,7 +152,7 @@ export class OperationTable {
     return this.illegalRows[row] === 1;
   }
 
-  /** -1 for none. */
+  /** Returns an operation's invoke event, or -1 for an unknown id. */
   invokeEventOf(id: number): number {
     const row = rowOfId(this.columns.sortedIds, this.columns.rowsById, id);
     return row < 0 ? -1 : (this.columns.invokeEvents[row] as number);
@@ -185,8 +185,8 @@ export class OperationTable {
       process: trace.arg(invokeEvent, invokeProcess),
       kind,
       key: keyOf(text),
-      words: callWords(kind, text),
-      result: returnEvent < 0 ? '' : resultWords(kind, status, trace.text(returnEvent, returnText)),
+      label: formatCall(kind, text),
+      result: returnEvent < 0 ? '' : formatResult(kind, status, trace.text(returnEvent, returnText)),
       invokeEvent,
       returnEvent,
       startNs: columns.startNs[row] as number,
@@ -200,7 +200,10 @@ export class OperationTable {
   }
 }
 
-/** Position of the first of a client's operations that ends after `atNs`; a client does one at a time. */
+/**
+ * Returns the position in `rows` of the first operation that ends after `atNs`. The operations must not
+ * overlap.
+ */
 export function firstEndingAfter(rows: Int32Array, endNs: Float64Array, atNs: number): number {
   let low = 0;
   let high = rows.length;
@@ -216,26 +219,26 @@ export function isWrite(operation: Pick<Operation, 'kind'>): boolean {
   return operation.kind !== 1;
 }
 
-/** By row: where the checker's order places the operation. */
-interface Places {
-  /** -1 where it has no place. */
+/** The linearization points, by row. */
+interface LinearizationPoints {
+  /** -1 if the operation is not linearized. */
   readonly atNs: Float64Array;
-  /** From 1; 0 for none. */
+  /** The position in the key's order, from 1, or 0 for none. */
   readonly order: Int32Array;
   readonly of: Int32Array;
 }
 
 /**
- * A moment for each operation of the checker's orders: within the operation, and never before its predecessor's. The earliest
- * and the latest such moments both grow along the order, so their middle does, too.
+ * Chooses a linearization point for each operation: within its interval, and not before its predecessor's.
+ * The earliest and latest possible points both increase along the order, so their midpoint does too.
  */
 export function linearizationPlaces(
   operations: Pick<OperationColumns, 'startNs' | 'endNs' | 'statuses'>,
   orders: RunInfo['linearizations'],
   rowOf: (id: number) => number,
-): Places {
+): LinearizationPoints {
   const count = operations.startNs.length;
-  const places: Places = {
+  const places: LinearizationPoints = {
     atNs: new Float64Array(count).fill(-1),
     order: new Int32Array(count),
     of: new Int32Array(count),
@@ -253,7 +256,7 @@ export function linearizationPlaces(
 function placeOrder(
   operations: Pick<OperationColumns, 'startNs' | 'endNs' | 'statuses'>,
   rows: readonly number[],
-  places: Places,
+  places: LinearizationPoints,
 ): void {
   const earliest = new Float64Array(rows.length);
   let at = 0;
@@ -277,7 +280,10 @@ function placeOrder(
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The JSON of an operation's text as an object; anything else becomes an empty one, for a trace may hold any text. */
+/**
+ * Parses an operation's JSON. A primitive or invalid JSON is returned as `{ value }`, because traces are
+ * untrusted.
+ */
 export function fieldsOf(text: string): Fields {
   if (text === '') return {};
   try {
@@ -288,7 +294,7 @@ export function fieldsOf(text: string): Fields {
   }
 }
 
-function valueWords(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value === null || value === undefined) return '(none)';
   if (typeof value === 'string') return value === '' ? '""' : value;
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
@@ -297,7 +303,10 @@ function valueWords(value: unknown): string {
 
 const keyFirst = '{"key":"';
 
-/** The key of an operation's text, null for none. A search asks for thousands, so the usual text is not taken apart as a whole. */
+/**
+ * Extracts the key from an operation's JSON, or returns null. Search calls this often, so the common case
+ * avoids parsing.
+ */
 export function keyIn(text: string): string | null {
   if (text.startsWith(keyFirst)) {
     const end = text.indexOf('"', keyFirst.length);
@@ -312,36 +321,36 @@ function keyOf(text: string): string {
   return keyIn(text) ?? '';
 }
 
-/** "put x = 3", "get x", "delete x", "swap x: 3 to 4". */
-function callWords(kind: number, text: string): string {
+/** Formats a request, such as "put x = 3", "get x", "delete x" or "swap x: 3 → 4". */
+function formatCall(kind: number, text: string): string {
   const fields = fieldsOf(text) as {
     key?: unknown;
     value?: unknown;
     expected?: unknown;
     name?: unknown;
-    words?: unknown;
+    description?: unknown;
   };
-  const key = valueWords(fields.key ?? '');
+  const key = formatValue(fields.key ?? '');
   switch (operationKindNames[kind]) {
     case 'put':
-      return `put ${key} = ${valueWords(fields.value)}`;
+      return `put ${key} = ${formatValue(fields.value)}`;
     case 'get':
       return `get ${key}`;
     case 'delete':
       return `delete ${key}`;
     case 'compareAndSwap':
-      return `swap ${key}: ${valueWords(fields.expected)} \u2192 ${valueWords(fields.value)}`;
+      return `swap ${key}: ${formatValue(fields.expected)} \u2192 ${formatValue(fields.value)}`;
     default:
-      return typeof fields.words === 'string'
-        ? fields.words
+      return typeof fields.description === 'string'
+        ? fields.description
         : typeof fields.name === 'string'
           ? fields.name
           : text || 'operation';
   }
 }
 
-/** What came back: "= 3", "done", "swapped", "not deleted", "failed: ...", "unknown: ...". */
-function resultWords(kind: number, status: number, text: string): string {
+/** Formats a result, such as "= 3", "done", "swapped", "failed: ..." or "unknown: ...". */
+function formatResult(kind: number, status: number, text: string): string {
   const fields = fieldsOf(text) as {
     value?: unknown;
     error?: unknown;
@@ -349,39 +358,42 @@ function resultWords(kind: number, status: number, text: string): string {
     deleted?: unknown;
     swapped?: unknown;
     succeeded?: unknown;
-    words?: unknown;
+    description?: unknown;
   };
-  const said = fields.error ?? fields.message ?? fields.value;
+  const reason = fields.error ?? fields.message ?? fields.value;
   if (statusNames[status] !== 'ok') {
-    const verb = statusNames[status] === 'fail' ? later('failed') : later('unknown');
-    return typeof said === 'string' && said !== '' ? `${verb}: ${said}` : verb;
+    const verb = statusNames[status] === 'fail' ? translatable('failed') : translatable('unknown');
+    return typeof reason === 'string' && reason !== '' ? `${verb}: ${reason}` : verb;
   }
   const flag = fields.swapped ?? fields.deleted ?? fields.succeeded ?? fields.value;
   switch (operationKindNames[kind]) {
     case 'get':
-      return `= ${valueWords(fields.value)}`;
+      return `= ${formatValue(fields.value)}`;
     case 'delete':
-      return flag === false ? later('nothing to delete') : later('deleted');
+      return flag === false ? translatable('nothing to delete') : translatable('deleted');
     case 'compareAndSwap':
-      return flag === false ? later('not swapped') : later('swapped');
+      return flag === false ? translatable('not swapped') : translatable('swapped');
     default:
-      return typeof fields.words === 'string' ? fields.words : later('done');
+      return typeof fields.description === 'string' ? fields.description : translatable('done');
   }
 }
 
-/** Operations of one key that do not overlap, by row, in the order of their invocation. */
+/** The rows of non-overlapping operations on one key, in invocation order. */
 export interface KeyTrack {
   readonly key: string;
-  /** 0 for the key's first track, which bears its name. */
+  /** The track's index within its key. Track 0 is labelled with the key. */
   readonly place: number;
   readonly rows: Int32Array;
 }
 
-/** Keys beyond these, which have the fewest operations, have no lanes; tracks beyond these share the last. */
+/**
+ * Only the `keysMax` busiest keys get lanes. Operations that need more than `tracksMax` tracks share the last
+ * one.
+ */
 const keysMax = 24;
 const tracksMax = 6;
 
-/** A group of tracks per key, the keys in the order of their names. One operation lies on one track. */
+/** Returns the tracks of each key, with keys sorted by name. Each operation is on exactly one track. */
 export function keyTracks(table: OperationTable): readonly KeyTrack[] {
   const rowsOfKey = new Map<string, number[]>();
   for (let row = 0; row < table.length; row++) {
@@ -396,7 +408,7 @@ export function keyTracks(table: OperationTable): readonly KeyTrack[] {
   return shown.flatMap(([key, rows]) => pack(table, key, rows));
 }
 
-/** Each operation on the first track that is free when it begins. */
+/** Assigns each operation to the first track that is free when it starts. */
 export function pack({ columns }: OperationTable, key: string, rows: readonly number[]): KeyTrack[] {
   const { startNs, endNs } = columns;
   const tracks: { rows: number[]; freeNs: number }[] = [];

@@ -1,10 +1,10 @@
-/** Events that one looks for in a long run, and that must not vanish by zooming out. */
+/** Indexes the rare, important events that must stay visible when the user zooms out. */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { Role } from './members.ts';
 import { Group, type MessageTable, Outcome } from './messages.ts';
 import { eventsOf, merged, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
-/** Sorts of events that stay visible at every zoom, the most important first. */
+/** The categories of rare events, most important first. */
 export const rareSorts = [
   'violation',
   'crash',
@@ -20,12 +20,12 @@ export const rareSorts = [
 ] as const;
 export type RareSort = (typeof rareSorts)[number];
 
-/** Rare events by sort, over all lanes; refs are trace events. */
+/** A time index per category. Its `refs` are trace events. */
 export type RareEvents = Readonly<Record<RareSort, TimeIndex>>;
 
 const roleArg = argument('role', 'role');
 
-/** By lane id (-1: all lanes together). */
+/** Returns the rare events by lane id. The key -1 holds those of all lanes. */
 export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMap<number, RareEvents> {
   const byLane = new Map<number, Record<RareSort, TimeIndexBuilder>>();
   const buildersOf = (lane: number): Record<RareSort, TimeIndexBuilder> => {
@@ -56,7 +56,7 @@ export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMa
   return result;
 }
 
-/** Those that `sortOf` knows, but for messages. */
+/** The event kinds that `sortOf` handles, except `send`. */
 const rareKinds = [
   'violation',
   'crash',
@@ -65,8 +65,8 @@ const rareKinds = [
   'diskFault',
   'snapshotSaved',
   'snapshotInstalled',
-  'peerCall',
-  'peerAnswer',
+  'peerRequest',
+  'peerResponse',
   'watched',
   'role',
   'drop',
@@ -87,8 +87,8 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.snapshotSaved:
     case Kind.snapshotInstalled:
       return 'snapshot';
-    case Kind.peerCall:
-    case Kind.peerAnswer:
+    case Kind.peerRequest:
+    case Kind.peerResponse:
       return 'peer';
     case Kind.watched:
       return 'watched';
@@ -100,7 +100,7 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.send:
       return messages.groups[messages.rowOfEvent[event] as number] === Group.vote ? 'vote' : 'snapshot';
     default:
-      throw new Error(`an event of kind ${trace.kinds[event]} is none of the rare ones`);
+      throw new Error(`event kind ${trace.kinds[event]} is not a rare event`);
   }
 }
 
@@ -109,7 +109,7 @@ function roleSort(role: number): RareSort | null {
   return role === Role.candidate || role === Role.preCandidate ? 'campaign' : null;
 }
 
-/** The events that send a vote or a snapshot which is not lost. */
+/** Returns the send events of vote and snapshot messages that were not dropped. */
 function rareSends({ length, groups, outcomes, sendEvents, rowOfEvent }: MessageTable): Int32Array {
   const sends: number[] = [];
   for (let row = 0; row < length; row++) {

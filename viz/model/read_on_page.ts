@@ -1,16 +1,19 @@
-/** Reading that few need, and that is fetched only then: on the page itself where no worker can be started, and files of JSON lines. */
+/** Rarely used readers, loaded on demand: the main-thread fallback and the JSON Lines reader. */
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { buildColumns } from './build_columns.ts';
-import { type Progress, unpack, turn } from './load_protocol.ts';
+import { type Progress, unpack, yieldToBrowser } from './load_protocol.ts';
 import type { RunColumns } from './run_model.ts';
 import { t } from './text.ts';
 import { columnsOfTrace } from './trace.ts';
 
-/** Reads a trace file where no worker can be started, in pieces, so that the page can paint between them. */
+/**
+ * Reads a trace file on the main thread if no worker can start. Yields between steps so that the browser can
+ * paint.
+ */
 export async function readOnPage(bytes: Uint8Array, progress: Progress): Promise<RunColumns> {
   progress(t`reading`);
-  await turn();
+  await yieldToBrowser();
   const raw = await unpack(bytes);
   const { info, columns } = looksLikeLines(raw) ? readJsonLines(raw) : decodeColumns(raw);
   progress(t`linking events`);
@@ -18,15 +21,15 @@ export async function readOnPage(bytes: Uint8Array, progress: Progress): Promise
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    await turn();
+    await yieldToBrowser();
   }
 }
 
-/** Text of this many bytes at a time: a string of the whole file would be as large again. */
+/** Decode this many bytes at a time, because a string of the whole file would double the memory use. */
 const pieceBytes = 1 << 22;
 const newline = 0x0a;
 
-/** A file of JSON lines. Throws TraceFormatError. */
+/** Parses a trace in JSON Lines format. Throws TraceFormatError. */
 export function readJsonLines(bytes: Uint8Array): ReturnType<typeof decodeColumns> {
   const reader = new JsonLinesReader();
   const utf8 = new TextDecoder();
@@ -45,7 +48,7 @@ export function readJsonLines(bytes: Uint8Array): ReturnType<typeof decodeColumn
   return { info, columns: columnsOfTrace(trace) };
 }
 
-/** Behind the last whole line of the piece, or of the line that is longer than a piece. */
+/** Returns the offset after the chunk's last complete line. A line longer than a chunk extends the chunk. */
 function endOfPiece(bytes: Uint8Array, start: number): number {
   if (start + pieceBytes >= bytes.length) return bytes.length;
   const last = bytes.lastIndexOf(newline, start + pieceBytes);

@@ -1,23 +1,29 @@
-/** From the bytes of a trace file to what the page draws. The work is done in a worker, so that the page can paint meanwhile. */
-import { type LoadMessage, type LoadRequest, type Progress, turn } from './load_protocol.ts';
+/**
+ * Turns the bytes of a trace file into a `RunModel`. A worker does the parsing, to keep the viewer
+ * responsive.
+ */
+import { type LoadMessage, type LoadRequest, type Progress, yieldToBrowser } from './load_protocol.ts';
 import { LoadWorker } from './load_worker_class.ts';
 import { modelOfColumns, type RunColumns, type RunModel } from './run_model.ts';
 import { translated, translatedMessage } from './text.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-/** A worker that nobody has asked for anything yet. */
+/** A worker that was started ahead of time and is still unused. */
 let idle: Worker | null = null;
 
-/** Starts the worker while the file is still on its way, or being chosen: that takes as long as a tenth of the reading. */
+/**
+ * Starts the worker while the file is being chosen or fetched. Startup takes about a tenth of the reading
+ * time.
+ */
 export function prepareReading(): void {
   idle ??= started();
 }
 
 /**
- * Reads a trace file, gzipped or not. Throws an Error whose message is for people.
+ * Reads a trace file, gzipped or not. Throws an Error with a user-facing message.
  *
- * `refuse`: who gives it gets a long file before its checksums and its digest were verified, which is a fifth of the work, and is told a
- * second later if they are wrong.
+ * If `refuse` is given, a large file is returned before its checksums and digest are verified, which is a
+ * fifth of the work. If verification then fails, `refuse` is called with the reason.
  */
 export async function readRunFile(
   bytes: Uint8Array,
@@ -25,8 +31,8 @@ export async function readRunFile(
   refuse?: (reason: string) => void,
 ): Promise<RunModel> {
   const model = modelOfColumns((await inWorker(bytes, progress, refuse)) ?? (await onPage(bytes, progress)));
-  // Taking the columns over is a piece of work of its own; building the page from them is the next.
-  await turn();
+  // Yield between receiving the columns and building the DOM, to avoid one long task.
+  await yieldToBrowser();
   return model;
 }
 
@@ -34,7 +40,8 @@ function started(): Worker | null {
   if (LoadWorker === undefined) return null;
   try {
     const worker = new LoadWorker();
-    // Some policies for file:// pages let a worker be made and not run: who asks it later would wait for ever.
+    // On file:// pages, some browsers create a worker but never run it. Discard it, or a later request would
+    // hang.
     worker.addEventListener('error', () => {
       if (idle === worker) idle = null;
     });
@@ -44,7 +51,7 @@ function started(): Worker | null {
   }
 }
 
-/** Null where no worker can be started. */
+/** Resolves to null if no worker can be started. */
 function inWorker(
   bytes: Uint8Array,
   progress: Progress,
@@ -56,7 +63,7 @@ function inWorker(
     if (worker === null) return resolve(null);
     let isRead = false;
     worker.addEventListener('message', ({ data }: MessageEvent<LoadMessage>) => {
-      if (data.type === 'progress') progress(translated(data.words));
+      if (data.type === 'progress') progress(translated(data.status));
       else if (data.type === 'columns') {
         isRead = true;
         resolve(data.columns);
@@ -64,7 +71,7 @@ function inWorker(
       else reject(new MessageError(data.error));
     });
     worker.addEventListener('error', () => resolve(null));
-    // Copied, not handed over: the page needs the bytes if the worker fails.
+    // Copy the bytes instead of transferring them: the fallback needs them if the worker fails.
     worker.postMessage({ bytes, mayVerifyLate: refuse !== undefined } satisfies LoadRequest, []);
   });
 }

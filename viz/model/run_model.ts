@@ -1,4 +1,4 @@
-/** A run as the page has it: its file, and everything that is derived from that, in one value. */
+/** The viewer's model of a run: the trace and everything derived from it. */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
@@ -14,8 +14,8 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { isEtcdMember, isMachine } from './lanes.ts';
 
 /**
- * Everything the page draws, derived from one run file: plain data. What grows with the run lies in typed arrays, so that a
- * worker can hand it over without copying.
+ * Everything that the viewer draws, as plain data. Large data is in typed arrays, so that a worker can
+ * transfer it without copying.
  */
 export interface RunColumns {
   readonly info: RunInfo;
@@ -27,7 +27,7 @@ export interface RunColumns {
   readonly traffic: readonly LaneTraffic[];
   readonly syncs: ReadonlyMap<number, LaneSyncs>;
   readonly operations: OperationColumns;
-  /** Events that have a flag on the world's lane. */
+  /** The events that have a flag on the fault lane. */
   readonly flagged: Int32Array;
   /** The notes of clients and the logs of machines without roles, by lane. */
   readonly notes: ReadonlyMap<number, TimeIndex>;
@@ -36,7 +36,7 @@ export interface RunColumns {
   readonly byKind: Groups;
 }
 
-/** The columns with ways to read them. Never changed after it was built. */
+/** `RunColumns` with accessors. Immutable once built. */
 export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'flagged' | 'byKind'> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;

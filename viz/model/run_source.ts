@@ -1,6 +1,6 @@
 /**
- * Where a run comes from: the page itself, an address, or the simulator, which is a worker of its own. The standalone page has no simulator,
- * unless it was saved with one inside (panels/export_dialog.ts).
+ * Obtains a run from an embedded trace, a URL or the simulator worker. The standalone viewer has no simulator
+ * unless it was exported with one (panels/export_dialog.ts).
  */
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
@@ -8,8 +8,8 @@ import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-/** Where the page is asked to take its run from. */
-type Source =
+/** Where to load the run from. */
+type RunSource =
   | { readonly kind: 'embedded'; readonly bytes: Uint8Array }
   | { readonly kind: 'url'; readonly url: string }
   | { readonly kind: 'live'; readonly request: RunSpec }
@@ -18,41 +18,41 @@ type Source =
 const embeddedId = 'detcd-trace';
 export const simulatorId = 'detcd-simulator';
 
-/** As much of a document as is asked here. */
+/** The subset of `Document` that this module needs. */
 export interface PageTexts {
   getElementById(id: string): { readonly textContent: string | null } | null;
 }
 
-/** What the page's address and the page itself say, the embedded trace first. */
-export function sourceOf(address: URL, page: PageTexts): Source {
+/** Determines the run's source. An embedded trace takes precedence over the URL. */
+export function sourceOf(address: URL, page: PageTexts): RunSource {
   const embedded = embeddedBytes(page, embeddedId);
   if (embedded !== null) return { kind: 'embedded', bytes: embedded };
-  const words = linkWords(address);
-  const trace = words.get('trace');
+  const params = linkParams(address);
+  const trace = params.get('trace');
   if (trace !== null) return { kind: 'url', url: trace };
-  const scenario = words.get('scenario');
+  const scenario = params.get('scenario');
   if (scenario === null) return { kind: 'none' };
-  return { kind: 'live', request: { scenario, seed: words.get('seed') ?? '1', options: liveOptions(words) } };
+  return { kind: 'live', request: { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) } };
 }
 
-/** Query and fragment together; the fragment wins. */
-export function linkWords(address: URL): URLSearchParams {
-  const words = new URLSearchParams(address.search);
-  for (const [name, value] of new URLSearchParams(address.hash.slice(1))) words.set(name, value);
-  return words;
+/** Merges a URL's query and fragment parameters. The fragment takes precedence. */
+export function linkParams(address: URL): URLSearchParams {
+  const params = new URLSearchParams(address.search);
+  for (const [name, value] of new URLSearchParams(address.hash.slice(1))) params.set(name, value);
+  return params;
 }
 
-/** Sizes and planted bugs that a link asks for. */
-export function liveOptions(words: URLSearchParams): LiveOptions {
+/** Reads the run's sizes, knobs and injected bugs from URL parameters. */
+export function liveOptions(params: URLSearchParams): LiveOptions {
   const number = (name: string): number | undefined => {
-    const value = Number(words.get(name) ?? Number.NaN);
+    const value = Number(params.get(name) ?? Number.NaN);
     return Number.isFinite(value) ? value : undefined;
   };
   const members = number('members');
   const clients = number('clients');
   const durationMs = number('durationMs');
-  const bugs = words.get('bugs')?.split(',').filter(Boolean);
-  const knobs = words.get('knobs');
+  const bugs = params.get('bugs')?.split(',').filter(Boolean);
+  const knobs = params.get('knobs');
   return {
     ...(knobs === null ? {} : { knobs: knobsOf(knobs) }),
     ...(members === undefined ? {} : { members }),
@@ -62,15 +62,15 @@ export function liveOptions(words: URLSearchParams): LiveOptions {
   };
 }
 
-/** Turned bounds as a link has them: `snapshotCount:10,pageBytes:1024`; nothing where none is turned. */
-export function knobWords(knobs: Knobs): string {
+/** Formats knobs for a URL, such as `snapshotCount:10,pageBytes:1024`. */
+export function knobsParam(knobs: Knobs): string {
   return Object.entries(knobs)
     .map(([name, value]) => `${name}:${value}`)
     .join(',');
 }
 
-function knobsOf(words: string): Knobs {
-  const pairs = words.split(',').filter(Boolean);
+function knobsOf(params: string): Knobs {
+  const pairs = params.split(',').filter(Boolean);
   return Object.fromEntries(
     pairs.map((pair) => {
       const [name = '', value] = pair.split(':');
@@ -79,7 +79,10 @@ function knobsOf(words: string): Knobs {
   );
 }
 
-/** What a standalone page has inside: base64 of the file's bytes, or the untouched placeholder, which starts with '_'. */
+/**
+ * Decodes a base64 file embedded in the standalone viewer. Returns null for the unfilled placeholder, which
+ * starts with '_'.
+ */
 function embeddedBytes(page: PageTexts, id: string): Uint8Array<ArrayBuffer> | null {
   const text = page.getElementById(id)?.textContent?.trim() ?? '';
   if (text === '' || text.startsWith('_')) return null;
@@ -89,7 +92,7 @@ function embeddedBytes(page: PageTexts, id: string): Uint8Array<ArrayBuffer> | n
   return bytes;
 }
 
-/** Fetches a trace relative to the page. Throws an Error whose message is for people. */
+/** Fetches a trace, relative to the viewer's URL. Throws an Error with a user-facing message. */
 export async function fetchTrace(url: string): Promise<Uint8Array> {
   let response: Response;
   try {
@@ -103,7 +106,7 @@ export async function fetchTrace(url: string): Promise<Uint8Array> {
 
 type WorkerClass = new () => Worker;
 
-// The glob is empty in a build without the worker, and in the standalone page, which must not ask for other files.
+// The glob is empty in a build without the worker. The standalone viewer must not fetch this file.
 const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
   query: '?worker',
   import: 'default',
@@ -112,7 +115,10 @@ const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
 
 let inside: WorkerClass | undefined;
 
-/** The simulator that the page has inside. It is started as a plain script: from file:// browsers start no module as a worker. */
+/**
+ * Returns the embedded simulator, if any. It runs as a classic script, because browsers block module workers
+ * on file://.
+ */
 function workerInside(): WorkerClass | undefined {
   const code = embeddedBytes(document, simulatorId);
   if (code === null) return undefined;
@@ -124,40 +130,42 @@ function workerInside(): WorkerClass | undefined {
   };
 }
 
-/** The worker that runs scenarios; undefined where there is none. */
+/** Returns the simulator's worker class, or undefined if it is unavailable. */
 export function workerClass(): WorkerClass | undefined {
   inside ??= workerInside();
   return inside ?? (location.protocol === 'file:' ? undefined : Object.values(workers)[0]);
 }
 
-/** Runs a scenario in the worker and returns its run file. Throws an Error whose message is for people. */
+/** Runs a scenario in the worker and returns its trace file. Throws an Error with a user-facing message. */
 export async function runLive(request: RunSpec, progress: Progress): Promise<Uint8Array> {
-  const answer = await ask({ type: 'run', ...request }, (message) => {
+  const response = await callWorker({ type: 'run', ...request }, (message) => {
     if (message.type === 'progress') {
       const seconds = (message.virtualMs / 1000).toFixed(1);
       progress(t`running: ${seconds} of ${message.durationMs / 1000} virtual seconds`);
     }
   });
-  if (answer.type === 'result') return answer.bytes;
-  throw answer.type === 'error' ? new MessageError(answer.error) : new Error(t`the worker gave no result`);
+  if (response.type === 'result') return response.bytes;
+  throw response.type === 'error' ? new MessageError(response.error) : new Error(t`the worker returned no result`);
 }
 
-/** The scenarios that can be run live; none where there is no worker, or after `stop`. */
+/** Returns the runnable scenarios. The lists are empty if there is no worker or `stop` aborts. */
 export async function liveScenarios(stop?: AbortSignal): Promise<Pick<Catalogue, 'scenarios' | 'unlisted'>> {
   const none = { scenarios: [], unlisted: [] };
   if (workerClass() === undefined) return none;
   try {
-    const answer = await ask({ type: 'catalogue' }, () => undefined, stop);
-    return answer.type === 'catalogue' ? answer : none;
+    const response = await callWorker({ type: 'catalogue' }, () => undefined, stop);
+    return response.type === 'catalogue' ? response : none;
   } catch {
     return none;
   }
 }
 
-/** One question to a worker of its own, until `stop` says that nobody waits for the answer. */
-export function ask(
+/**
+ * Sends one request to a new worker and resolves with its response. Aborting `stop` terminates the worker.
+ */
+export function callWorker(
   request: WorkerRequest,
-  hear: (message: WorkerMessage) => void,
+  onMessage: (message: WorkerMessage) => void,
   stop?: AbortSignal,
 ): Promise<WorkerMessage> {
   const Made = workerClass();
@@ -167,7 +175,7 @@ export function ask(
   const worker = new Made();
   return new Promise<WorkerMessage>((resolve, reject) => {
     worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
-      hear(data);
+      onMessage(data);
       if (data.type !== 'progress') resolve(data);
     });
     worker.addEventListener('error', (event) => {
@@ -178,7 +186,9 @@ export function ask(
   }).finally(() => worker.terminate());
 }
 
-/** Whether a file has a swarm's or a fleet's results: traces may be lines of JSON, too, so its name does not say. */
+/**
+ * Whether a file holds swarm or fleet results. It checks the content, because traces can be JSON Lines too.
+ */
 export async function isResults(file: Blob): Promise<boolean> {
   return /^\{\s*"kind": ?"detcd (?:swarm|fleet)"/.test(await file.slice(0, 32).text());
 }

@@ -1,18 +1,22 @@
 /**
- * How the page says something: in which language, and how it writes lengths of time, counts, names and errors.
+ * Translation, and formatting of times, counts, names and errors.
  *
- * A text stands in English where it is used, and that English is its name in the catalogues (viz/languages), which hold ICU messages:
+ * UI strings are written in English in the code. The English string is the key in the catalogues
+ * (viz/languages), whose values are ICU messages:
  *
- *     t`${count} events`           zh.json   "{0} events": "{0, number} 个事件"
- *                                  en.json   "{0} events": "{0, plural, one {# event} other {# events}}"      only where English needs it
- *     later('next event')          in a table that is made before the language is known; whoever shows it calls `translated`
- *     translatedMessage(message)   for a message of the simulator, which is translated by its id (viz/languages/zh)
+ *     t`${count} events`     zh.json  "{0} events": "{0, number} 个事件"
+ *                            en.json  "{0} events": "{0, plural, one {# event} other {# events}}"
+ *
+ * - en.json has only the strings that need plural forms.
+ * - `translatable('next event')` marks a string that is defined before the language is known. Pass it to
+ *   `translated` to display it.
+ * - `translatedMessage(message)` translates a simulator message by its id (viz/languages/zh).
  */
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { messageOfError, renderField, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property } from '../../sim/trace/violation.ts';
 
-/** A text, or what makes one of the values that are put into it. */
+/** A translation: a string, or a function that interpolates values. */
 export type Message = string | ((values: object) => string);
 
 export interface Language {
@@ -22,11 +26,11 @@ export interface Language {
   readonly byId?: Readonly<Record<string, Message>>;
 }
 
-let spoken: Language = { messages: {} };
+let currentLanguage: Language = { messages: {} };
 
-/** From now on. What is on the page already has to be made again. */
-export function speak(language: Language): void {
-  spoken = language;
+/** Sets the current language. The caller must re-render anything already displayed. */
+export function setLanguage(language: Language): void {
+  currentLanguage = language;
 }
 
 const keys = new WeakMap<TemplateStringsArray, string>();
@@ -34,16 +38,16 @@ const keys = new WeakMap<TemplateStringsArray, string>();
 export function t(pieces: TemplateStringsArray, ...values: readonly (string | number | undefined)[]): string {
   const key = keys.get(pieces) ?? pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`);
   keys.set(pieces, key);
-  const message = spoken.messages[key] ?? String.raw({ raw: pieces }, ...values);
+  const message = currentLanguage.messages[key] ?? String.raw({ raw: pieces }, ...values);
   return typeof message === 'string' ? message : message(values);
 }
 
 /** Marks a string for translation, so that `npm run translations` finds it. */
-export const later = <Text extends string>(english: Text): Text => english;
+export const translatable = <Text extends string>(english: Text): Text => english;
 
-/** What no catalogue knows stays as it is. */
+/** Translates a string. Returns it unchanged if the catalogue has no entry. */
 export function translated(english: string): string {
-  const message = spoken.messages[english];
+  const message = currentLanguage.messages[english];
   return typeof message === 'string' ? message : english;
 }
 
@@ -51,7 +55,7 @@ export function translated(english: string): string {
 export function translatedMessage(structured: StructuredMessage | undefined): string {
   if (structured === undefined) return '';
   const { messageId, fields, message } = structured;
-  const { byId = {} } = spoken;
+  const { byId = {} } = currentLanguage;
   // Ids come from untrusted trace files, so `constructor` must not match.
   const translation = Object.hasOwn(byId, messageId) ? byId[messageId] : undefined;
   if (typeof translation !== 'function') return translation ?? message;
@@ -63,13 +67,15 @@ export function translatedMessage(structured: StructuredMessage | undefined): st
 
 /** A property's guarantee in the current language, or in English if it has no translation. */
 export function translatedGuarantee({ id, guarantee }: Property): string {
-  const translation = spoken.byId?.[id];
+  const translation = currentLanguage.byId?.[id];
   return typeof translation === 'string' ? translation : translated(guarantee);
 }
 
-/** Labels of an axis whose ticks are `stepNs` apart (0: there is one): seconds with as many decimals as the step needs. */
+/**
+ * Formats an axis tick in seconds, with as many decimals as `stepNs` needs. Pass 0 if there is only one tick.
+ */
 export function tickText(ns: number, stepNs: number): string {
-  if (stepNs === 0) return momentText(ns);
+  if (stepNs === 0) return formatVirtualTime(ns);
   let decimals = 0;
   let unitNs = 1_000_000_000;
   while (decimals < 9 && stepNs < unitNs * 0.9999) {
@@ -79,8 +85,11 @@ export function tickText(ns: number, stepNs: number): string {
   return `${(ns / 1e9).toFixed(decimals)} s`;
 }
 
-/** A whole number with its thousands set apart: "1,234,567". A browser's own way loads its tables of languages first, which takes a frame. */
-export function countWords(count: number): string {
+/**
+ * Formats an integer as "1,234,567". Avoids `toLocaleString`, whose first call takes a whole frame to load
+ * locale data.
+ */
+export function formatCount(count: number): string {
   return String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
 }
 

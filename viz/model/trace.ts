@@ -1,18 +1,16 @@
 /**
- * A recorded trace as the page reads it: the columns of its file (`TraceColumns` in sim/trace/codec.ts), one row for each event. Nothing is
- * an object before it is shown. What is derived from a trace finds its events in one of three ways:
+ * Read access to a recorded trace, stored in columns with one row per event (`TraceColumns` in
+ * sim/trace/codec.ts). Objects are created only for what is displayed. There are three ways to look up
+ * events:
  *
- *     by kind     `eventsOf`    all events of some kinds
- *     by time     `TimeIndex`   events of one sort, counted and found by binary search at any zoom
- *     by cause    `Effects`     what each event caused
+ *     by kind     `eventsOf`    all events of the given kinds
+ *     by time     `TimeIndex`   binary search and counting over one category of events
+ *     by cause    `Effects`     the events that each event caused
  */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { Kind, type KindName } from '../../sim/trace/kinds.ts';
 
-/**
- * A trace for readers. The simulator's `Trace` is one; the page's own holds exactly as much as the file does, in arrays that can
- * be handed from a worker to the page without copying.
- */
+/** A read-only trace. Both the simulator's `Trace` and the viewer's `ColumnTrace` implement it. */
 export interface TraceView {
   readonly length: number;
   readonly timesNs: Float64Array;
@@ -20,11 +18,11 @@ export interface TraceView {
   readonly lanes: Uint16Array;
   /** Index of the event that caused this one, -1 for none. */
   readonly causes: Int32Array;
-  /** Kept here by `byKindOf`. */
+  /** The cache of `byKindOf`. */
   byKind?: Groups | undefined;
   /** Argument `position` of an event, in the order its kind declares. */
   arg(index: number, position: number): number;
-  /** The text an argument refers to, '' for none. */
+  /** Returns the string that an argument refers to, or ''. */
   text(index: number, position: number): string;
 }
 
@@ -66,24 +64,24 @@ export class ColumnTrace implements TraceView {
     return this.columns.textEnds.length;
   }
 
-  /** Text `id` of the table of texts, '' for none. */
+  /** Returns entry `id` of the string table, or ''. */
   textOf(id: number): string {
     const { textEnds, textBytes } = this.columns;
     const end = textEnds[id];
     if (end === undefined) return '';
     const start = id === 0 ? 0 : (textEnds[id - 1] as number);
-    // Most are ASCII, and cutting one out is cheaper than decoding it.
+    // Most strings are ASCII, and slicing is cheaper than decoding.
     const text = this.textLetters.slice(start, end);
     return /\P{ASCII}/u.test(text) ? utf8.decode(textBytes.subarray(start, end)) : text;
   }
 
-  /** All texts with a letter for each byte, so that a place here is a place in `textBytes`. */
+  /** The string table decoded as Latin-1, so that its offsets equal those of `textBytes`. */
   get textLetters(): string {
     return (this.letters ??= new TextDecoder('latin1').decode(this.columns.textBytes));
   }
 }
 
-/** As much of the simulator's trace as is read here. */
+/** The subset of the simulator's `Trace` that this module reads. */
 interface RecordedTrace extends TraceView {
   readonly argumentStarts: Uint32Array;
   readonly argumentsFlat: Float64Array;
@@ -91,7 +89,7 @@ interface RecordedTrace extends TraceView {
   readonly strings: readonly string[];
 }
 
-/** A copy of the simulator's trace, without its spare room. */
+/** Copies the simulator's trace, without its spare capacity. */
 export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
   const { length, strings } = trace;
   const encoder = new TextEncoder();
@@ -117,8 +115,11 @@ export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
 }
 
 /**
- * The events of some kinds, in the order of the trace. What is derived from a long trace goes over it here and nowhere else, and only
- * once: a dozen loops in as many functions would each run uncompiled at first. Not to be changed: it may be the trace's own list.
+ * Returns the events of the given kinds, in trace order. Do not modify the result: it may be a view of the
+ * cache.
+ *
+ * All callers share one pass over the trace, because each separate loop would start out uncompiled by the
+ * JIT.
  */
 export function eventsOf(trace: TraceView, ...names: readonly KindName[]): Int32Array {
   const { starts, flat } = byKindOf(trace);
@@ -134,7 +135,10 @@ export function byKindOf(trace: TraceView): Groups {
   return trace.byKind;
 }
 
-/** Two lists of events as one. Fresh memory is most of what reading a long trace costs, so nothing is copied that needn't be. */
+/**
+ * Merges two sorted event lists. Returns `other` itself if `one` is empty, because allocation dominates load
+ * time.
+ */
 export function merged(one: Int32Array, other: Int32Array): Int32Array {
   if (one.length === 0) return other;
   const both = new Int32Array(one.length + other.length);
@@ -145,13 +149,18 @@ export function merged(one: Int32Array, other: Int32Array): Int32Array {
   return both;
 }
 
-/** Events sorted by some number, in one flat list: those with number `k` from `starts[k]` on, in the order of the trace. */
+/**
+ * Events grouped by an integer key in one flat array. Group `k` starts at `starts[k]` and is in trace order.
+ */
 export interface Groups {
   readonly starts: Uint32Array;
   readonly flat: Int32Array;
 }
 
-/** The positions of `keys`, by key. Keys are below `count`; negative ones are left out. */
+/**
+ * Groups the indexes of `keys` by value (a counting sort). Keys must be below `count`. Negative keys are
+ * skipped.
+ */
 export function grouped(keys: Int32Array, count: number): Groups {
   const starts = new Uint32Array(count + 1);
   for (let i = 0; i < keys.length; i++) {
@@ -161,7 +170,7 @@ export function grouped(keys: Int32Array, count: number): Groups {
   for (let key = 0; key < count; key++)
     starts[key + 1] = (starts[key + 1] as number) + (starts[key] as number);
   const flat = new Int32Array(starts[count] as number);
-  // From the back, so that each group's end becomes its start.
+  // Fill backwards, so that each group's end offset becomes its start offset.
   for (let i = keys.length - 1; i >= 0; i--) {
     const key = keys[i] as number;
     if (key >= 0) flat[(starts[key] = (starts[key] as number) - 1)] = i;
@@ -169,7 +178,7 @@ export function grouped(keys: Int32Array, count: number): Groups {
   return { starts, flat };
 }
 
-/** Events by the lane that they are on, each lane's in their order. */
+/** Groups events by lane, preserving their order. */
 export function byLane({ lanes }: TraceView, events: Int32Array): ReadonlyMap<number, Int32Array> {
   const keys = new Int32Array(events.length);
   for (let at = 0; at < keys.length; at++) keys[at] = lanes[events[at] as number] as number;
@@ -189,7 +198,7 @@ export function highestOf(numbers: ArrayLike<number>): number {
   return highest;
 }
 
-/** Events of one sort in time order: counted and found per stretch of time by binary search, exactly, at any zoom. */
+/** Entries sorted by time, so that binary search can count or find those in any time range. */
 export interface TimeIndex {
   readonly timesNs: Float64Array;
   /** What each entry refers to: a trace event or a message row, in the same order. */
@@ -208,7 +217,7 @@ export function lowerBound(timesNs: ArrayLike<number>, atNs: number, from = 0): 
   return low;
 }
 
-/** Like `lowerBound` for an answer that is likely near `from`, as when walking along a time axis. */
+/** Like `lowerBound`, but uses exponential search, which is faster when the result is near `from`. */
 export function gallop(timesNs: ArrayLike<number>, atNs: number, from: number): number {
   let step = 1;
   let low = from;
@@ -232,8 +241,8 @@ export function countBetween(index: TimeIndex, startNs: number, endNs: number): 
 }
 
 /**
- * Adds to `counts[column]` how many entries fall into each of `counts.length` equal columns of [startNs, endNs). Cost is by
- * columns, not by entries.
+ * Divides [startNs, endNs) into `counts.length` equal columns and adds each column's entry count to `counts`.
+ * The cost depends on the number of columns, not entries.
  */
 export function addCounts(index: TimeIndex, startNs: number, endNs: number, counts: Uint32Array): void {
   const { timesNs } = index;
@@ -250,8 +259,8 @@ export function addCounts(index: TimeIndex, startNs: number, endNs: number, coun
 }
 
 /**
- * Calls `visit(column, position)` once for each of `columns` equal columns of [startNs, endNs] that holds an entry, with the
- * first entry in it. No entry's column is ever left out, so a rare event can't vanish by zooming out.
+ * Divides [startNs, endNs] into equal columns and calls `visit` once for each non-empty one, with the
+ * position of its first entry and its entry count. So a rare event stays visible at any zoom level.
  */
 export function visitColumns(
   index: TimeIndex,
@@ -267,7 +276,7 @@ export function visitColumns(
     const timeNs = timesNs[at] as number;
     if (timeNs > endNs) return;
     const column = Math.min(columns - 1, Math.floor((timeNs - startNs) / widthNs));
-    // Rounding may put the column's end at the entry itself; the entry belongs to this column in any case.
+    // Always advance by at least one entry, because rounding may put the column's end at this entry.
     const next = Math.max(at + 1, gallop(timesNs, startNs + (column + 1) * widthNs, at));
     visit(column, at, next - at);
     at = next;
@@ -289,7 +298,10 @@ export class TimeIndexBuilder {
   }
 }
 
-/** The events that each event caused. Sorted when somebody first asks: no picture needs them. */
+/**
+ * Maps each event to the events that it caused. The index is built on first use, because drawing does not
+ * need it.
+ */
 export class Effects {
   private readonly trace: TraceView;
   private groups: Groups | undefined;
@@ -306,8 +318,8 @@ export class Effects {
 }
 
 /**
- * A sum over kinds, lanes and times of the first `length` events. It tells the page whether a run that was run again in the worker is
- * the one that it shows, up to a moment, without sending the trace.
+ * Hashes the kinds, lanes and times of the first `length` events. The viewer uses this to verify that a
+ * replay in the worker matches the displayed run, without sending the trace.
  */
 export function prefixSum(trace: Pick<TraceView, 'kinds' | 'lanes' | 'timesNs'>, length: number): number {
   const { kinds, lanes, timesNs } = trace;

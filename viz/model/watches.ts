@@ -1,6 +1,7 @@
 /**
- * What the watches of clients heard, and what is wrong with it: a gap, something twice, something from before. The trace does not say what
- * happened in the store; what any watch heard did happen, so each is held against what all of them heard. How it looks: drawing/watches.ts.
+ * Derives what each watch received, and detects gaps, duplicates and out-of-order events. The trace does not
+ * record the store's changes, so each watch is compared with the union of all watches' events.
+ * drawing/watches.ts draws the result.
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
@@ -9,18 +10,18 @@ import { t } from './text.ts';
 const watchFlaws = ['gap', 'duplicate', 'backward'] as const;
 export type WatchFlaw = (typeof watchFlaws)[number];
 
-/** What a watch heard: a batch of events, or news of the revision without any. */
+/** One watch response or state change, such as a batch of events or a progress notification. */
 interface WatchPoint {
   readonly event: number;
   readonly atNs: number;
-  /** The last event's, or the one that was reported. */
+  /** The revision of the last event, or the one that the response reported. */
   readonly revision: number;
   readonly kind: 'events' | 'progress' | 'opened' | 'resumed' | 'end';
-  /** What is wrong with it, as far as the other watches' events tell. */
+  /** The anomalies that could be detected at this point. */
   readonly flaws: readonly WatchFlaw[];
 }
 
-/** One watch of a client, from when it was opened. */
+/** The history of one watch. */
 export interface WatchTrack {
   readonly watch: number;
   /** The client's lane. */
@@ -33,8 +34,8 @@ const watchNumber = argument('watched', 'watch');
 const watchRevision = argument('watched', 'revision');
 const watchText = argument('watched', 'text');
 
-/** The text of a `watched` event. */
-interface WatchNews {
+/** The JSON payload of a `watched` event. */
+interface WatchPayload {
   readonly kind: string;
   readonly key?: string;
   readonly rangeEnd?: string;
@@ -48,7 +49,7 @@ interface Change {
   readonly revision: number;
 }
 
-/** "put key = value \@12", "delete key \@13". */
+/** Parses "put key = value \@12" or "delete key \@13". */
 function changeOf(text: string): Change | null {
   const found = /^(?:put (.*?) = [\s\S]*|delete (.*)) @(\d+)$/.exec(text);
   if (found === null) return null;
@@ -59,13 +60,13 @@ class Track {
   readonly points: WatchPoint[] = [];
   readonly watch: number;
   readonly lane: number;
-  readonly opening: WatchNews;
-  /** The next revision that it is to hear; 0: unknown, since it began with whatever was the present. */
+  readonly opening: WatchPayload;
+  /** The next expected revision, or 0 while the start revision is unknown. */
   private next: number;
   private last = 0;
-  private readonly heard = new Set<string>();
+  private readonly received = new Set<string>();
 
-  constructor(watch: number, lane: number, opening: WatchNews) {
+  constructor(watch: number, lane: number, opening: WatchPayload) {
     this.watch = watch;
     this.lane = lane;
     this.opening = opening;
@@ -85,7 +86,7 @@ class Track {
     return key >= low && (rangeEnd === '\0' || key < rangeEnd);
   }
 
-  hear(event: number, atNs: number, revision: number, news: WatchNews, known: readonly Change[]): void {
+  receive(event: number, atNs: number, revision: number, news: WatchPayload, known: readonly Change[]): void {
     if (news.kind !== 'events') {
       this.progress(event, atNs, revision, news, known);
       return;
@@ -96,9 +97,9 @@ class Track {
     if (this.misses(known, lowest)) flaws.add('gap');
     for (const change of changes) {
       const name = `${change.revision}/${change.key}`;
-      if (this.heard.has(name)) flaws.add('duplicate');
+      if (this.received.has(name)) flaws.add('duplicate');
       else if (change.revision < this.last) flaws.add('backward');
-      this.heard.add(name);
+      this.received.add(name);
       this.last = Math.max(this.last, change.revision);
     }
     this.next = Math.max(this.next, this.last + 1);
@@ -115,7 +116,7 @@ class Track {
     event: number,
     atNs: number,
     revision: number,
-    news: WatchNews,
+    news: WatchPayload,
     known: readonly Change[],
   ): void {
     const kind = news.kind === 'progress' || news.kind === 'resumed' ? news.kind : 'end';
@@ -126,20 +127,23 @@ class Track {
       return;
     }
     if (news.kind === 'progress') {
-      // A report promises that everything up to its revision was told.
+      // A progress notification guarantees that all events up to its revision were delivered.
       if (this.misses(known, revision + 1)) flaws.push('gap');
       this.next = Math.max(this.next, revision + 1);
     }
     this.points.push({ event, atNs, revision: kind === 'end' ? this.last : revision, kind, flaws });
   }
 
-  /** Whether something that it watches happened from what it was to hear next on, before `revision`, and was not told. */
+  /**
+   * Whether this watch missed a change to its range, from its next expected revision up to but excluding
+   * `revision`.
+   */
   private misses(known: readonly Change[], revision: number): boolean {
     if (this.next === 0 || (this.opening.filters ?? []).length > 0) return false;
     for (let at = firstFrom(known, this.next); at < known.length; at++) {
       const change = known[at] as Change;
       if (change.revision >= revision) return false;
-      if (this.covers(change.key) && !this.heard.has(`${change.revision}/${change.key}`)) return true;
+      if (this.covers(change.key) && !this.received.has(`${change.revision}/${change.key}`)) return true;
     }
     return false;
   }
@@ -156,23 +160,23 @@ function firstFrom(known: readonly Change[], revision: number): number {
   return low;
 }
 
-/** Every watch with what it heard, by client and then in the order of opening. What happened is known by what any watch heard of it. */
+/** Returns the history of every watch, sorted by client and then by creation order. */
 export function watchTracks({ trace, rare }: Pick<RunModel, 'trace' | 'rare'>): readonly WatchTrack[] {
   const events = [...(rare.get(-1)?.watched.refs ?? [])].filter((at) => trace.kinds[at] === Kind.watched);
-  const news = events.map((event) => JSON.parse(trace.text(event, watchText)) as WatchNews);
+  const news = events.map((event) => JSON.parse(trace.text(event, watchText)) as WatchPayload);
   const known = knownChanges(news);
   const tracks = new Map<number, Track>();
   events.forEach((event, i) => {
     const watch = trace.arg(event, watchNumber);
-    const words = news[i] as WatchNews;
+    const payload = news[i] as WatchPayload;
     const track = tracks.get(watch);
-    if (track === undefined) tracks.set(watch, new Track(watch, trace.lanes[event] as number, words));
-    else track.hear(event, trace.timesNs[event] as number, trace.arg(event, watchRevision), words, known);
+    if (track === undefined) tracks.set(watch, new Track(watch, trace.lanes[event] as number, payload));
+    else track.receive(event, trace.timesNs[event] as number, trace.arg(event, watchRevision), payload, known);
   });
   return [...tracks.values()].sort((a, b) => a.lane - b.lane || a.watch - b.watch);
 }
 
-function knownChanges(news: readonly WatchNews[]): readonly Change[] {
+function knownChanges(news: readonly WatchPayload[]): readonly Change[] {
   const byName = new Map<string, Change>();
   for (const { events } of news) {
     for (const text of events ?? []) {

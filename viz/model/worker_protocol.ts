@@ -1,66 +1,69 @@
-/**
- * What the page and the worker that runs scenarios say to each other: runs from beginning to end, live runs, looks into a member's memory, a
- * swarm's results, the known bugs. Plain data, sent by postMessage.
- */
+/** The messages between the viewer and the simulator worker. All are plain data, sent with postMessage. */
 import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
-/** What a run is a function of, beside the build: what a link, a branch and the worker's requests hold. */
+/** The inputs that determine a run, given a build. */
 export interface RunSpec {
   readonly scenario: string;
-  /** Decimal or any text, as the command line takes it. */
+  /** A decimal integer. */
   readonly seed: string;
   readonly options: LiveOptions;
-  /** Applied instead of what the scenario's nemesis does; absent: the nemesis. */
+  /** If set, replaces the scenario's nemesis. */
   readonly faultSchedule?: readonly ScheduledFault[];
 }
 
-/** What the link may set; what is missing is the scenario's default. */
+/** The options that a link can set. Each defaults to the scenario's value. */
 export interface LiveOptions {
   readonly members?: number;
   readonly clients?: number;
   readonly durationMs?: number;
-  /** Names of planted bugs to switch on. */
+  /** The names of the bugs to inject. */
   readonly bugs?: readonly string[];
-  /** What is left of the clients' load; absent: all. */
+  /** The operations that remain after shrinking. Default: the whole workload. */
   readonly load?: readonly ClientLoad[];
-  /** Bounds that are not the standard ones; absent: as the scenario says. */
+  /** Knob overrides. Default: as the scenario chooses. */
   readonly knobs?: Knobs;
 }
 
-/** Page to worker: run this from its beginning to its end. */
+/** Request: run a scenario to completion. */
 export interface RunRequest extends RunSpec {
   readonly type: 'run';
 }
 
-/** Page to worker: which scenarios are there? */
+/** Request: list the scenarios. */
 interface CatalogueRequest {
   readonly type: 'catalogue';
 }
 
-/** Page to worker: which run, with one intervention fewer or without its planted bugs, passes? What was done last is left out first. */
+/**
+ * Request: find a run that passes with one fault removed, trying the latest first, or without the injected
+ * bugs.
+ */
 export interface NearestRequest {
   readonly type: 'nearest';
-  /** When the first guarantee broke: what was done later is not its cause. */
+  /** The time of the first violation. Later faults cannot have caused it. */
   readonly brokenNs: number;
   readonly spec: RunSpec & { readonly faultSchedule: readonly ScheduledFault[] };
 }
 
-/** What happens after the moment of a fork, beside what is done by hand. */
+/**
+ * The source of faults after a fork, besides manual ones: the recorded schedule, none, or the scenario's
+ * nemesis.
+ */
 export type ForkRest = 'recorded' | 'nothing' | 'nemesis';
 
-/** Where a live run leaves another one. */
+/** The point at which a live run diverges from its parent. */
 export interface ForkPoint {
-  /** Before this virtual time all is as it was. */
+  /** The two runs are identical before this virtual time. */
   readonly atNs: number;
   readonly rest: ForkRest;
-  /** Of the run that is left. */
+  /** The parent's fault schedule. */
   readonly recorded: readonly ScheduledFault[];
 }
 
-/** Page to worker: open a run that goes on as far as it is told, and say what happened until `toNs`. */
+/** Request: start a live run and advance it to `toNs`. */
 interface LiveRequest {
   readonly type: 'live';
   readonly spec: RunSpec;
@@ -68,24 +71,27 @@ interface LiveRequest {
   readonly toNs: number;
 }
 
-/** Page to worker: go on to this virtual time. */
+/** Request: advance the live run to this virtual time. */
 interface AdvanceRequest {
   readonly type: 'advance';
   readonly toNs: number;
 }
 
-/** Page to worker: go on until something happens that the trace tells. */
+/** Request: advance the live run to its next trace event. */
 interface StepRequest {
   readonly type: 'step';
 }
 
-/** Page to worker: do this now, that is: before anything that is not yet shown. */
+/** Request: inject these faults now, before any event that the viewer has not received yet. */
 interface ActRequest {
   readonly type: 'act';
   readonly actions: readonly FaultAction[];
 }
 
-/** Page to worker: the run up to now as a file, healed and judged as every run is at its end. The live run stays where it is. */
+/**
+ * Request: return the run so far as a trace file, with its recovery phase and verdict. The live run stays
+ * open.
+ */
 interface FinishRequest {
   readonly type: 'finish';
 }
@@ -101,9 +107,9 @@ export type WorkerRequest =
   | FinishRequest
   | GalleryRequest
   | SwarmRequest
-  | LookRequest;
+  | InspectRequest;
 
-/** Worker to page, any number of times while it runs. */
+/** A progress update. The worker may send any number before its response. */
 interface RunProgress {
   readonly type: 'progress';
   readonly virtualMs: number;
@@ -111,46 +117,49 @@ interface RunProgress {
   readonly events: number;
 }
 
-/** Worker to page: the run as `encodeRunFile` writes it, raw or gzipped. Its buffer may be transferred. */
+/** Response: the output of `encodeRunFile`, raw or gzipped. The buffer may be transferred. */
 interface RunResult {
   readonly type: 'result';
   readonly bytes: Uint8Array;
 }
 
-/** Worker to page: the run that passes, and which intervention (from 0) it does without; -1: the planted bugs. */
+/**
+ * Response: the passing run. `without` is the index of the removed fault, or -1 if the injected bugs were
+ * removed.
+ */
 interface NearestResult {
   readonly type: 'nearest';
   readonly bytes: Uint8Array;
   readonly without: number;
 }
 
-/** Events of a trace that came since the last slice, in its columns. */
+/** The columns of the events added since the previous slice. */
 export interface TraceSlice {
   readonly timesNs: Float64Array;
   readonly kinds: Uint8Array;
   readonly lanes: Uint16Array;
   readonly causes: Int32Array;
-  /** How many arguments an event has is said by its kind. */
+  /** An event's kind determines its number of arguments. */
   readonly argumentsFlat: Float64Array;
-  /** UTF-8 of the new texts, and where each ends in it. */
+  /** The new strings as UTF-8. `textEnds` has the end offset of each. */
   readonly textBytes: Uint8Array;
   readonly textEnds: Uint32Array;
 }
 
-/** Worker to page: how far a live run has come, and what is new. */
+/** Response: a live run's current state and new events. */
 export interface LiveState {
   readonly type: 'state';
   readonly slice: TraceSlice;
-  /** As at the end of a run, but for what is known only then. */
+  /** Like a finished run's info, but without the results of the final checks. */
   readonly info: RunInfo;
   readonly nowNs: number;
-  /** The load's end was reached: it goes no further. */
+  /** Whether the workload has ended, so that the run cannot advance. */
   readonly over: boolean;
-  /** Of the actions that were asked for, those that made sense and were done. */
+  /** The number of requested actions that were applicable. */
   readonly done: number;
 }
 
-/** Worker to page: a sentence for people ("unknown scenario ...; there are ..."). */
+/** Response: a user-facing error. */
 interface RunFailure {
   readonly type: 'error';
   readonly error: StructuredMessage;
@@ -158,7 +167,7 @@ interface RunFailure {
 
 export interface CatalogueEntry {
   readonly name: string;
-  readonly sentence: string;
+  readonly description: string;
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
@@ -171,7 +180,7 @@ export interface CatalogueEntry {
 export interface Catalogue {
   readonly type: 'catalogue';
   readonly scenarios: readonly CatalogueEntry[];
-  /** Those that are found by their name alone. */
+  /** Scenarios that can be run by name but are not listed. */
   readonly unlisted: readonly CatalogueEntry[];
 }
 
@@ -182,50 +191,53 @@ export type WorkerMessage =
   | LiveState
   | RunFailure
   | Catalogue
-  | MemberLook
+  | MemberInspection
   | Gallery
   | SwarmReport;
 
-// --- a member's memory
+// --- Inspecting a member
 
-/** Page to worker: what is in this member's memory at this virtual time? The worker runs the run again up to there. */
-export interface LookRequest {
+/** Request: replay the run to `atNs` and return a member's internal state. */
+export interface InspectRequest {
   readonly type: 'look';
   readonly spec: RunSpec;
-  /** From 1. */
+  /** Counted from 1. */
   readonly member: number;
   readonly atNs: number;
 }
 
-/** Worker to page: a member's state, read from the run that was run again. Plain data. */
-export interface MemberLook {
+/** Response: a member's internal state in the replayed run. */
+export interface MemberInspection {
   readonly type: 'look';
   readonly member: number;
-  /** What was asked for, and where the run stands: earlier if the load had ended before. */
-  readonly askedNs: number;
+  /** The requested time. `atNs` is earlier if the workload ended before it. */
+  readonly requestedNs: number;
   readonly atNs: number;
-  /** Events of the trace so far, and a sum over them: equal to the page's own if it is the same run. */
+  /**
+   * The number of events so far. `sum` is their `prefixSum`, which matches the viewer's if the replay is
+   * faithful.
+   */
   readonly events: number;
   readonly sum: number;
   readonly process: 'up' | 'paused' | 'starting' | 'down';
-  readonly clock: ClockLook;
-  /** Null while the process is down or reads its disk. */
-  readonly raft: RaftLook | null;
-  readonly store: StoreLook | null;
-  readonly watches: WatchesLook | null;
-  readonly leases: LeasesLook | null;
+  readonly clock: ClockInspection;
+  /** Null while the process is down or recovering from disk. */
+  readonly raft: RaftInspection | null;
+  readonly store: StoreInspection | null;
+  readonly watches: WatchesInspection | null;
+  readonly leases: LeasesInspection | null;
 }
 
-export interface ClockLook {
-  /** How far its monotonic time is ahead of the world's; negative: behind. */
+export interface ClockInspection {
+  /** The monotonic clock's offset from true virtual time. Positive means ahead. */
   readonly offsetNs: number;
   readonly driftPpm: number;
   readonly frozen: boolean;
-  /** By how much its time of day was set forward beside. */
+  /** The sum of all steps applied to the wall clock, in addition to the offset. */
   readonly steppedNs: number;
 }
 
-export interface RaftLook {
+export interface RaftInspection {
   readonly role: string;
   readonly term: number;
   /** Member numbers, 0 for none. */
@@ -236,14 +248,14 @@ export interface RaftLook {
   readonly applied: number;
   readonly last: number;
   readonly voters: readonly number[];
-  /** Voters of the configuration that a joint one leaves. */
+  /** The voters of the old configuration during joint consensus. */
   readonly outgoing: readonly number[];
   readonly learners: readonly number[];
-  /** What a leader knows of the others, itself included; empty on others. */
-  readonly progress: readonly ProgressLook[];
+  /** The leader's replication progress for every member, including itself. Empty on other members. */
+  readonly progress: readonly ProgressInspection[];
 }
 
-interface ProgressLook {
+interface ProgressInspection {
   readonly member: number;
   readonly state: string;
   readonly match: number;
@@ -254,20 +266,20 @@ interface ProgressLook {
   readonly learner: boolean;
 }
 
-export interface StoreLook {
+export interface StoreInspection {
   readonly revision: number;
-  /** -1: nothing was compacted. */
+  /** The compacted revision, or -1 if there has been no compaction. */
   readonly compacted: number;
-  /** Up to where a compaction has removed what it drops. */
+  /** The revision of the last compaction that has finished deleting. */
   readonly compactionDone: number;
   readonly keyCount: number;
-  /** The first of them, in byte order. */
-  readonly keys: readonly KeyLook[];
+  /** The first keys in byte order. The list may be truncated. */
+  readonly keys: readonly KeyInspection[];
 }
 
-export interface KeyLook {
+export interface KeyInspection {
   readonly key: string;
-  /** Of the newest put; absent if the key does not exist. */
+  /** The current value and metadata. Absent if the key is deleted. */
   readonly now?: {
     readonly value: string;
     readonly version: number;
@@ -276,83 +288,83 @@ export interface KeyLook {
     /** Hexadecimal, '' for none. */
     readonly lease: string;
   };
-  readonly generations: readonly GenerationLook[];
+  readonly generations: readonly GenerationInspection[];
 }
 
-export interface GenerationLook {
-  /** "12", or "12.3" for a later change of one transaction; those that are stored. */
+export interface GenerationInspection {
+  /** The stored revisions, such as "12", or "12.3" for a sub-revision within a transaction. */
   readonly revisions: readonly string[];
-  /** The last is a tombstone. */
+  /** Whether the last revision is a tombstone. */
   readonly ended: boolean;
 }
 
-export interface WatchesLook {
-  readonly synced: readonly WatcherLook[];
-  readonly unsynced: readonly WatcherLook[];
-  readonly victims: readonly WatcherLook[];
-  /** Answers that wait in each stream, those of requests apart. */
-  readonly streams: readonly { readonly answers: number; readonly controls: number }[];
+export interface WatchesInspection {
+  readonly synced: readonly WatcherInspection[];
+  readonly unsynced: readonly WatcherInspection[];
+  readonly victims: readonly WatcherInspection[];
+  /** Each stream's numbers of queued event responses and control responses. */
+  readonly streams: readonly { readonly responses: number; readonly controls: number }[];
 }
 
-export interface WatcherLook {
+export interface WatcherInspection {
   /** From 1, in the order in which the streams were opened. */
   readonly stream: number;
   readonly id: number;
   readonly range: string;
-  /** As the client asked, 0 for "from now on". */
+  /** The requested start revision, or 0 for "from now on". */
   readonly start: number;
-  /** The next revision that it is to be given. */
+  /** The next revision to send to the watcher. */
   readonly next: number;
 }
 
-export interface LeasesLook {
-  /** Only the primary, which is the leader, measures time. */
+export interface LeasesInspection {
+  /** Whether this is the primary lessor (the leader). Only the primary tracks expiry. */
   readonly primary: boolean;
-  readonly list: readonly LeaseLook[];
+  readonly list: readonly LeaseInspection[];
 }
 
-interface LeaseLook {
+interface LeaseInspection {
   /** Hexadecimal, as etcdctl prints it. */
   readonly id: string;
   readonly grantedSeconds: number;
-  /** Null where no time runs: on all but the primary. */
+  /** The remaining TTL, or null on a member that is not the primary. */
   readonly leftMs: number | null;
   readonly keys: readonly string[];
 }
 
-// --- a swarm's results
+// --- Swarm results
 
-/** Page to worker: count these results. Each is the text of a file that `detcd swarm` wrote. */
+/** Request: aggregate these result files from `detcd swarm`. */
 export interface SwarmRequest {
   readonly type: 'swarm';
   readonly files: readonly { readonly name: string; readonly text: string }[];
 }
 
-/** Worker to page: the same numbers as `detcd report --json`. */
+/** Response: the same numbers as `detcd report --json`. */
 export interface SwarmReport {
   readonly type: 'swarm';
   readonly build: string;
-  readonly green: boolean;
-  /** Why it is red, a sentence each. */
-  readonly red: readonly StructuredMessage[];
+  readonly passed: boolean;
+  /** The reasons why the swarm failed. */
+  readonly reasons: readonly StructuredMessage[];
   readonly files: readonly string[];
   readonly runs: number;
   readonly failedRuns: number;
   readonly elapsedMs: number;
   readonly seedsPerMinute: number;
   readonly virtualNs: number;
-  /** Runs of a scenario from which on its goals are judged; 0 if they are not. */
+  /** The number of runs that a scenario needs before its goals are checked, or 0 if goals are not checked. */
   readonly goalRuns: number;
   readonly canary: { readonly bug: string; readonly runs: number; readonly found: number };
   readonly scenarios: readonly ScenarioRow[];
   readonly failures: readonly FailureRow[];
   readonly faults: Readonly<Record<string, number>>;
-  /** How often each failpoint ended a member; 0: it was armed, and never fired. */
+  /** How often each failpoint crashed a member. 0 means that it was armed but never fired. */
   readonly failpoints: Readonly<Record<string, number>>;
   readonly failpointsNeverArmed: readonly string[];
-  /** Runs done per minute of real time, a minute each, from the start. */
+  /** The number of runs completed in each wall-clock minute. */
   readonly pace: readonly number[];
-  /** Runs of one scenario and seed whose digests differ. */
+  /** Runs with the same scenario and seed but different digests. */
   readonly disagreements: readonly {
     readonly scenario: string;
     readonly seed: string;
@@ -381,25 +393,25 @@ export interface FailedRun {
   readonly clients: number;
   readonly durationMs: number;
   readonly bugs: readonly string[];
-  /** The command that makes it again. */
+  /** The command that reproduces the run. */
   readonly again: string;
-  /** Whether the page has its scenario: not one of a file of somebody's own. */
+  /** Whether the viewer has the scenario. False for a user's own scenario file. */
   readonly known: boolean;
 }
 
-// --- the known bugs
+// --- Known bugs
 
-/** Page to worker: which bugs are known? */
+/** Request: list the known bugs. */
 interface GalleryRequest {
   readonly type: 'gallery';
 }
 
-/** A planted bug with its script, as `detcd bugs` knows it. */
+/** An injectable bug and the script that reproduces it, as listed by `detcd bugs`. */
 export interface Exhibit {
   readonly id: string;
-  /** B1, W1, L1, A1, R1, D1, J1 and on; null for one that nobody had. */
+  /** A code such as B1 or W1, or null for a synthetic bug. */
   readonly code: string | null;
-  /** Where it happened; 'none' for one that is only planted. */
+  /** Where the bug was reported, or 'none' for a synthetic bug. */
   readonly source: string;
   readonly versions: string;
   readonly title: string;
@@ -408,24 +420,27 @@ export interface Exhibit {
   readonly check: string;
   readonly missed: string;
   readonly lesson: string;
-  /** Its script; null for one that has none. */
+  /** The script that reproduces the bug, if any. */
   readonly script: ExhibitScript | null;
-  /** "3 runs (crash-storm, seed 2)": what chance needed without the script; null if nobody has looked. */
-  readonly chance: StructuredMessage | null;
+  /**
+   * How long random search took to find the bug, such as "3 runs (crash-storm, seed 2)". Null if not
+   * measured.
+   */
+  readonly randomSearch: StructuredMessage | null;
 }
 
 export interface ExhibitScript {
   readonly scenario: string;
   readonly seed: string;
-  /** What happens, in order. */
+  /** The script's steps, in order. */
   readonly schedule: readonly string[];
 }
 
-/** Worker to page, in the order of the list of known bugs. */
+/** Response: the known bugs, in catalogue order. */
 export interface Gallery {
   readonly type: 'gallery';
   readonly exhibits: readonly Exhibit[];
   readonly missing: readonly { readonly code: string; readonly title: string; readonly why: string }[];
-  /** One sentence over all of them. */
+  /** A one-line summary of all bugs. */
   readonly totals: StructuredMessage;
 }

@@ -1,33 +1,33 @@
-/** From an empty document to a run, in the reader's language: by its link, by a file, or from the start page. */
+/** Starts the viewer: chooses the theme and language, and opens what the URL specifies. */
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { liveStart } from '../live/live_start.ts';
 import { specOfLink } from '../live/run_link.ts';
-import { Workshop } from '../live/workshop.ts';
+import { Workspace } from '../live/workspace.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import {
   fetchTrace,
   isResults,
-  linkWords,
+  linkParams,
   liveScenarios,
   runLive,
   sourceOf,
   workerClass,
 } from '../model/run_source.ts';
-import { type Language, reasonOf, speak, t } from '../model/text.ts';
+import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
 import { runOfLink } from './link.ts';
-import type { PlacesHost, Rooms } from './rooms.ts';
+import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
-import type { Mistake } from './start_page.ts';
+import type { LoadFailure } from './start_page.ts';
 
 export async function startApp(root: HTMLElement): Promise<void> {
-  const words = linkWords(new URL(location.href));
-  const theme = new Theme(words.get('theme'));
+  const params = linkParams(new URL(location.href));
+  const theme = new Theme(params.get('theme'));
   await useLanguage(
-    words.get('lang') ?? chosenLanguage() ?? navigator.languages.find((tag) => /^(?:en|zh)\b/.test(tag)),
+    params.get('lang') ?? chosenLanguage() ?? navigator.languages.find((tag) => /^(?:en|zh)\b/.test(tag)),
   );
   const app = new App(root, theme);
   app.fromAddress();
@@ -39,9 +39,9 @@ export async function startApp(root: HTMLElement): Promise<void> {
   });
 }
 
-// --- the language
+// --- Language
 
-// The build compiles what is asked for with `?messages`: vite.config.ts.
+// A plugin in vite.config.ts compiles imports that end in `?messages`.
 const [english] = Object.values(
   import.meta.glob<Language>('../languages/en.json', { query: '?messages', import: 'default', eager: true }),
 );
@@ -49,16 +49,16 @@ const [fetchChinese] = Object.values(
   import.meta.glob<Language>('../languages/zh.json', { query: '?messages', import: 'default' }),
 );
 
-/** Chinese is fetched by who reads it. If it can't be had, the page is English. */
+/** Loads the Chinese catalogue on demand. Falls back to English if that fails. */
 async function useLanguage(tag = ''): Promise<void> {
   const chinese = tag.startsWith('zh') ? ((await fetchChinese?.().catch(() => null)) ?? null) : null;
-  speak(chinese ?? (english as Language));
+  setLanguage(chinese ?? (english as Language));
   document.documentElement.lang = chinese === null ? 'en' : 'zh-Hans';
 }
 
-/** The one that was chosen last by the switch; with a tag: it is chosen now. */
+/** Returns the language that the user last chose. If `tag` is given, stores it first. */
 function chosenLanguage(tag?: string): string | null {
-  // Storage may be forbidden, as for some file:// pages.
+  // localStorage may be blocked, for example on file:// pages.
   try {
     if (tag !== undefined) localStorage.setItem('detcd-language', tag);
     return localStorage.getItem('detcd-language');
@@ -67,7 +67,7 @@ function chosenLanguage(tag?: string): string | null {
   }
 }
 
-// --- what is shown
+// --- Navigation
 
 class App {
   private readonly root: HTMLElement;
@@ -79,25 +79,25 @@ class App {
     hidden: true,
     'aria-label': t`Trace file`,
   });
-  private readonly workshop = new Workshop({
+  private readonly workspace = new Workspace({
     display: (model) => this.display(model),
-    moveTo: (words) => {
+    moveTo: (params) => {
       const link = new URL(location.href);
       link.search = '';
-      link.hash = words.toString();
+      link.hash = params.toString();
       history.replaceState(null, '', link);
     },
   });
-  private readonly places = new Places({
+  private readonly sections = new LazySections({
     show: (page, title) => {
       this.loads++;
       this.leave();
-      this.workshop.leave();
+      this.workspace.leave();
       document.title = title;
       replaceChildren(this.root, page);
     },
     whileLoading: (name, work) => {
-      this.workshop.leave();
+      this.workspace.leave();
       this.whileLoading(name, work);
     },
     display: (model) => this.display(model),
@@ -105,9 +105,9 @@ class App {
   });
   private shown: OpenRun | null = null;
   private run = '';
-  /** Counts loads, so that a slow one that was overtaken does not replace the newer. */
+  /** Counts loads, so that a slow load cannot replace a newer one. */
   private loads = 0;
-  /** The start page's simulator must not take a core from the trace that is opened next. */
+  /** Stops the start page's simulator, so that it does not compete for CPU with the next trace to load. */
   private starting = new AbortController();
 
   constructor(root: HTMLElement, theme: Theme) {
@@ -119,20 +119,22 @@ class App {
       this.picker.value = '';
     });
     this.acceptDrops();
-    // What was done to a live run is in no address: the browser asks before it is lost.
+    // Changes to a live run are not in the URL, so have the browser confirm before leaving.
     addEventListener('beforeunload', (event) => {
-      if (this.workshop.underway?.live.isChanged === true) event.preventDefault();
+      if (this.workspace.underway?.live.isChanged === true) event.preventDefault();
     });
   }
 
-  /** A link to another view of the run that is shown moves only the view. */
+  /** Handles a URL change. If the URL names the same run, only the view changes. */
   followAddress(): void {
     const address = new URL(location.href);
     if (this.shown !== null && runOfLink(address) === this.run) this.shown.follow(address);
     else this.fromAddress();
   }
 
-  /** In another language. A run stays, also one that is live or came from a file. */
+  /**
+   * Re-renders after a language change. The displayed run is kept, even if it is live or from a local file.
+   */
   showAgain(): void {
     const model = this.shown?.parts.session.model;
     if (model === undefined) this.fromAddress();
@@ -143,10 +145,10 @@ class App {
     const address = new URL(location.href);
     const source = sourceOf(address, document);
     const live = liveStart(address);
-    if (this.places.open(address)) return;
+    if (this.sections.open(address)) return;
     if (live !== null) {
       this.whileLoading(live.spec.scenario, async () => {
-        const [model] = await Promise.all([this.workshop.start(live), fetchControls()]);
+        const [model] = await Promise.all([this.workspace.start(live), fetchControls()]);
         return model;
       });
       return;
@@ -162,11 +164,11 @@ class App {
     }
   }
 
-  /** A swarm's results may be several files; of traces the first is opened. */
+  /** Opens all files if they are swarm results, or else the first file as a trace. */
   private async openFiles(files: readonly File[]): Promise<void> {
     const [first] = files;
     if (first === undefined) return;
-    if (await isResults(first)) this.places.openResults(files);
+    if (await isResults(first)) this.sections.openResults(files);
     else this.openFile(first);
   }
 
@@ -183,24 +185,24 @@ class App {
         if (number === this.loads) void this.showStart({ name, reason });
       });
       if (number !== this.loads) return model;
-      this.workshop.adopt({ model, bytes: read }, new URL(location.href));
-      this.workshop.isDropped = isDropped;
+      this.workspace.adopt({ model, bytes: read }, new URL(location.href));
+      this.workspace.isDropped = isDropped;
       return model;
     });
   }
 
-  /** Shows what is being done until there is a run. */
+  /** Shows progress while `work` produces a run, and then displays the run. */
   private whileLoading(name: string, work: (progress: Progress) => Promise<RunModel>): void {
     const number = ++this.loads;
-    const words = h('p', { class: 'loading-words', role: 'status' }, t`loading`);
+    const status = h('p', { class: 'loading-status', role: 'status' }, t`loading`);
     performance.mark('detcd load');
     this.leave();
     replaceChildren(
       this.root,
-      h('main', { class: 'loading' }, h('div', { class: 'spinner' }), h('h1', {}, name), words),
+      h('main', { class: 'loading' }, h('div', { class: 'spinner' }), h('h1', {}, name), status),
     );
     const progress = (text: string): void => {
-      words.textContent = text;
+      status.textContent = text;
     };
     work(progress)
       .then((model) => {
@@ -208,7 +210,7 @@ class App {
       })
       .catch((error: unknown) => {
         const reason = reasonOf(error);
-        // It stays the newest load: its checksums may yet tell a better reason.
+        // Keep this load's number, so that a late checksum error can still replace the message.
         if (number === this.loads) void this.showStart({ name, reason }, number);
       });
   }
@@ -218,23 +220,23 @@ class App {
     this.leave();
     document.title = t`${model.info.scenario} \u00b7 seed ${model.info.seed} \u00b7 detcd`;
     this.run = runOfLink(new URL(location.href));
-    this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workshop);
-    // A fork is shown where one was in the run that it left.
+    this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace);
+    // Keep the time window when switching between forks.
     if (window === undefined) this.shown.follow(new URL(location.href));
     else this.shown.show(window);
-    this.places.guide(this.shown.parts, new URL(location.href));
+    this.sections.guide(this.shown.parts, new URL(location.href));
   }
 
   private leave(): void {
     this.starting.abort();
     this.shown?.close();
     this.shown = null;
-    this.theme.forget();
+    this.theme.clearListeners();
   }
 
-  private async showStart(mistake: Mistake | null, number = ++this.loads): Promise<void> {
+  private async showStart(failure: LoadFailure | null, number = ++this.loads): Promise<void> {
     this.leave();
-    this.workshop.leave();
+    this.workspace.leave();
     document.title = 'detcd';
     const { startPage } = await import('./start_page.ts');
     if (number !== this.loads) return;
@@ -242,7 +244,7 @@ class App {
     const scenarios = liveScenarios(this.starting.signal).then((found) => found.scenarios);
     replaceChildren(
       this.root,
-      startPage(() => this.picker.click(), scenarios, mistake),
+      startPage(() => this.picker.click(), scenarios, failure),
     );
     prepareReading();
   }
@@ -264,54 +266,54 @@ class App {
   }
 }
 
-// --- addresses and files that lead elsewhere than to a run. The code of these places is fetched when somebody goes there.
+// --- Sections other than runs: lessons, known bugs and dashboards. Their code is loaded on demand.
 
 const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet'] as const;
 
-/** Whether an address leads to one of the places beside runs. */
-function leadsHere(address: URL): boolean {
-  const words = linkWords(address);
-  return names.some((name) => words.has(name));
+/** Whether a URL opens one of these sections. */
+function isSectionAddress(address: URL): boolean {
+  const params = linkParams(address);
+  return names.some((name) => params.has(name));
 }
 
-class Places {
-  private readonly host: PlacesHost;
-  private rooms: Promise<Rooms> | null = null;
+class LazySections {
+  private readonly host: SectionHost;
+  private router: Promise<SectionRouter> | null = null;
 
-  constructor(host: PlacesHost) {
+  constructor(host: SectionHost) {
     this.host = host;
   }
 
-  /** Goes there, if the address leads to one. */
+  /** Opens the section that the URL names. Returns false if it names none. */
   open(address: URL): boolean {
-    if (!leadsHere(address)) return false;
-    this.enter((rooms) => rooms.open(address));
+    if (!isSectionAddress(address)) return false;
+    this.enter((router) => router.open(address));
     return true;
   }
 
-  /** Files of results that were dropped or chosen. */
+  /** Opens result files that the user dropped or chose. */
   openResults(files: readonly File[]): void {
-    this.enter((rooms) => rooms.openResults(files));
+    this.enter((router) => router.openResults(files));
   }
 
-  /** Somebody is shown a run: whoever guides through it takes a place beside it, if the address says so. */
+  /** Attaches a lesson or a bug's description to the displayed run, if the URL names one. */
   guide(parts: RunParts, address: URL): void {
-    const words = linkWords(address);
-    if (words.has('lesson') || words.has('bug')) this.enter((rooms) => rooms.guide(parts, address));
+    const params = linkParams(address);
+    if (params.has('lesson') || params.has('bug')) this.enter((router) => router.guide(parts, address));
   }
 
-  private enter(go: (rooms: Rooms) => void): void {
+  private enter(go: (router: SectionRouter) => void): void {
     if (workerClass() === undefined) {
       this.host.fail(
-        t`this page`,
+        t`this viewer`,
         t`it can only show recorded runs; lessons, known bugs and swarms need \`detcd view\``,
       );
       return;
     }
-    this.rooms ??= import('./rooms.ts').then((module) => new module.Rooms(this.host));
-    this.rooms.then(go).catch((error: unknown) => {
-      this.rooms = null;
-      this.host.fail(t`this page`, reasonOf(error));
+    this.router ??= import('./section_router.ts').then((module) => new module.SectionRouter(this.host));
+    this.router.then(go).catch((error: unknown) => {
+      this.router = null;
+      this.host.fail(t`this viewer`, reasonOf(error));
     });
   }
 }

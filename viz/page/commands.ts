@@ -1,19 +1,19 @@
-/** What the keyboard does: one table of commands, which the help shows as well; and the ways from an event to its neighbours. */
+/** Keyboard shortcuts, and navigation between events. */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { windowAround, zoomWindow } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { otherEnd } from '../model/messages.ts';
 import type { RareSort } from '../model/rare.ts';
-import { later } from '../model/text.ts';
+import { translatable } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { nextLanes } from '../panels/lane_choice.ts';
 import { showViolation } from '../panels/violation_panel.ts';
 
-/** What the keyboard can do; the help lists exactly this table. */
+/** A keyboard shortcut. The help dialog is generated from the same table. */
 interface Command {
   readonly keys: readonly string[];
   readonly shown: string;
-  readonly words: string;
+  readonly description: string;
   readonly run: (context: CommandContext) => void;
 }
 
@@ -28,131 +28,131 @@ interface CommandContext {
   readonly compare: () => void;
   readonly exporting: () => void;
   readonly copyLink: () => void;
-  /** Changing the run: live, and by forks. */
+  /** Actions that change a live run or fork a recorded one. */
   readonly controls: {
     actHere(): void;
-    askClient(): void;
+    openCallForm(): void;
     openForks(): void;
     toggleLive(): boolean;
     step(): void;
   };
   readonly search: { focus(): void; step(direction: 1 | -1): void };
   readonly inspector: {
-    /** Gives it the keyboard. */
+    /** Moves the focus to the inspector. */
     enter(): void;
-    /** Gives the keyboard back to the lanes; false if it was not there. */
+    /** Returns the focus to where it was. Returns false if the inspector did not have it. */
     leave(): boolean;
   };
   readonly transport: { toggle(): void };
 }
 
-function command(keys: string, shown: string, words: string, run: Command['run']): Command {
-  return { keys: keys.split(' '), shown, words, run };
+function command(keys: string, shown: string, description: string, run: Command['run']): Command {
+  return { keys: keys.split(' '), shown, description, run };
 }
 
 export const commands: readonly Command[] = [
-  command('ArrowRight', '\u2192', later('next event of the same lane'), (context) =>
+  command('ArrowRight', '\u2192', translatable('next event of the same lane'), (context) =>
     step(context, eventOnLane, 1),
   ),
-  command('ArrowLeft', '\u2190', later('event before on the same lane'), (context) =>
+  command('ArrowLeft', '\u2190', translatable('previous event on the same lane'), (context) =>
     step(context, eventOnLane, -1),
   ),
-  command('ArrowDown', '\u2193', later('nearest event of the lane below'), (context) =>
+  command('ArrowDown', '\u2193', translatable('nearest event of the lane below'), (context) =>
     step(context, eventOnOtherLane, 1),
   ),
-  command('ArrowUp', '\u2191', later('nearest event of the lane above'), (context) =>
+  command('ArrowUp', '\u2191', translatable('nearest event of the lane above'), (context) =>
     step(context, eventOnOtherLane, -1),
   ),
   command(
     'Enter',
     'Enter',
-    later('inspect: to the panel that tells of it; Esc leads back'),
+    translatable('focus the inspector; Esc returns'),
     ({ inspector }) => inspector.enter(),
   ),
-  command('Space', 'Space', later('play, or pause'), ({ controls, transport }) => {
+  command('Space', 'Space', translatable('play, or pause'), ({ controls, transport }) => {
     if (!controls.toggleLive()) transport.toggle();
   }),
-  command('.', '.', later('next event, on any lane'), (context) => step(context, eventBeside, 1)),
-  command(',', ',', later('event before, on any lane'), (context) => step(context, eventBeside, -1)),
-  command('Shift+ArrowRight', 'Shift \u2192', later('move right'), ({ session }) => pan(session, 0.15)),
-  command('Shift+ArrowLeft', 'Shift \u2190', later('move left'), ({ session }) => pan(session, -0.15)),
-  command('+ =', '+', later('zoom in'), ({ session }) => zoom(session, 1.6)),
-  command('- _', '\u2212', later('zoom out'), ({ session }) => zoom(session, 1 / 1.6)),
-  command('z Z', 'Z', later('near to the selected message, sync or operation'), ({ session }) =>
-    comeNear(session),
+  command('.', '.', translatable('next event, on any lane'), (context) => step(context, adjacentEvent, 1)),
+  command(',', ',', translatable('previous event, on any lane'), (context) => step(context, adjacentEvent, -1)),
+  command('Shift+ArrowRight', 'Shift \u2192', translatable('move right'), ({ session }) => pan(session, 0.15)),
+  command('Shift+ArrowLeft', 'Shift \u2190', translatable('move left'), ({ session }) => pan(session, -0.15)),
+  command('+ =', '+', translatable('zoom in'), ({ session }) => zoom(session, 1.6)),
+  command('- _', '\u2212', translatable('zoom out'), ({ session }) => zoom(session, 1 / 1.6)),
+  command('z Z', 'Z', translatable('zoom to the selected message, sync or operation'), ({ session }) =>
+    zoomToSelection(session),
   ),
-  command('0 Home', '0', later('the whole run'), ({ session }) =>
+  command('0 Home', '0', translatable('the whole run'), ({ session }) =>
     session.show({ startNs: 0, endNs: session.model.durationNs }),
   ),
-  command('m M', 'M', later('other end of a message, sync or operation'), ({ session, go }) => {
+  command('m M', 'M', translatable('other end of a message, sync or operation'), ({ session, go }) => {
     const { trace, messages, effects } = session.model;
     if (session.selected >= 0) goIfAny(go, otherEnd(trace, messages, effects, session.selected));
   }),
-  command('[', '[', later('what caused it'), ({ session, go }) => {
+  command('[', '[', translatable('what caused it'), ({ session, go }) => {
     if (session.selected >= 0) goIfAny(go, session.model.trace.causes[session.selected] as number);
   }),
-  command(']', ']', later('what it caused'), ({ session, go }) => {
+  command(']', ']', translatable('what it caused'), ({ session, go }) => {
     if (session.selected >= 0) goIfAny(go, session.model.effects.of(session.selected)[0] ?? -1);
   }),
-  command('e', 'E', later('next election (with Shift: the one before)'), (context) =>
+  command('e', 'E', translatable('next election (Shift: previous)'), (context) =>
     rare(context, ['campaign', 'leader'], 1),
   ),
   command('E', '', '', (context) => rare(context, ['campaign', 'leader'], -1)),
-  command('f', 'F', later('next fault (with Shift: the one before)'), (context) =>
+  command('f', 'F', translatable('next fault (Shift: previous)'), (context) =>
     rare(context, ['fault', 'crash', 'diskFault'], 1),
   ),
   command('F', '', '', (context) => rare(context, ['fault', 'crash', 'diskFault'], -1)),
-  command('v', 'V', later('next violation (with Shift: the one before)'), ({ session }) =>
+  command('v', 'V', translatable('next violation (Shift: previous)'), ({ session }) =>
     violation(session, 1),
   ),
   command('V', '', '', ({ session }) => violation(session, -1)),
-  command('/', '/', later('search'), ({ search }) => search.focus()),
-  command('n', 'N', later('next search hit (with Shift: the one before)'), ({ search }) => search.step(1)),
+  command('/', '/', translatable('search'), ({ search }) => search.focus()),
+  command('n', 'N', translatable('next search hit (Shift: previous)'), ({ search }) => search.step(1)),
   command('N', '', '', ({ search }) => search.step(-1)),
-  command('s S', 'S', later('the stage: machines in a ring, in slow motion; or the lanes again'), (context) =>
+  command('s S', 'S', translatable('switch between the lanes and the stage (a slow-motion animation)'), (context) =>
     context.stage(),
   ),
-  command('b B', 'B', later('table of events'), (context) => context.table()),
-  command('d D', 'D', later('compare with another trace, or stop'), (context) => context.compare()),
-  command('l L', 'L', later('copy a link to this view'), (context) => context.copyLink()),
+  command('b B', 'B', translatable('table of events'), (context) => context.table()),
+  command('d D', 'D', translatable('compare with another trace, or stop'), (context) => context.compare()),
+  command('l L', 'L', translatable('copy a link to this view'), (context) => context.copyLink()),
   command(
     'c C',
     'C',
-    later('causal cone: dim what the event neither follows from nor leads to'),
+    translatable('causal cone: dim events unrelated to the selected one'),
     ({ session }) => {
       if (session.selected >= 0) session.showCone(session.cone === null ? Infinity : null);
     },
   ),
-  command('i I', 'I', later('look inside a member: keys, watchers, leases'), ({ session }) => {
+  command('i I', 'I', translatable('look inside a member: keys, watchers, leases'), ({ session }) => {
     if (session.selected >= 0) session.showInside(!session.insideShown);
   }),
-  command('Escape', 'Esc', later('back to the run as a whole'), ({ session, inspector }) => {
+  command('Escape', 'Esc', translatable('clear the selection'), ({ session, inspector }) => {
     if (!inspector.leave()) session.select(-1);
   }),
-  command('x X', 'X', later('save a picture, the trace, a page'), (context) => context.exporting()),
-  command('k K', 'K', later('below the members: by client, by key, watches'), ({ session }) => {
+  command('x X', 'X', translatable('save a picture, the trace, a page'), (context) => context.exporting()),
+  command('k K', 'K', translatable('lower lanes: by client, by key, watches'), ({ session }) => {
     session.showLanes(nextLanes(session));
   }),
-  command('t T', 'T', later('light or dark'), (context) => context.toggleTheme()),
+  command('t T', 'T', translatable('light or dark'), (context) => context.toggleTheme()),
   command(
     'a A',
     'A',
-    later('act: do something to the cluster: now if it is live, else as a fork'),
+    translatable('inject a fault: now if the run is live, else as a fork'),
     ({ controls }) => controls.actHere(),
   ),
   command(
     'p P',
     'P',
-    later('put, get, watch: ask a client, now if the run is live, else as a fork'),
-    ({ controls }) => controls.askClient(),
+    translatable('send a put, get or watch: now if the run is live, else as a fork'),
+    ({ controls }) => controls.openCallForm(),
   ),
-  command('r R', 'R', later('runs and forks: show, compare, leave out, save'), ({ controls }) =>
+  command('r R', 'R', translatable('runs and forks: show, compare, leave out, save'), ({ controls }) =>
     controls.openForks(),
   ),
-  command('g G', 'G', later('a live run goes on, or rests'), ({ controls }) => void controls.toggleLive()),
-  command('y Y', 'Y', later('a live run goes on until something happens'), ({ controls }) => controls.step()),
-  command('o O', 'O', later('open another trace'), (context) => context.open()),
-  command('?', '?', later('this list'), (context) => context.help()),
+  command('g G', 'G', translatable('pause or resume a live run'), ({ controls }) => void controls.toggleLive()),
+  command('y Y', 'Y', translatable('advance a live run to the next event'), ({ controls }) => controls.step()),
+  command('o O', 'O', translatable('open another trace'), (context) => context.open()),
+  command('?', '?', translatable('this list'), (context) => context.help()),
 ];
 
 function pan(session: Session, share: number): void {
@@ -171,8 +171,8 @@ function zoom(session: Session, factor: number): void {
 
 const nearNsMin = 4_000_000;
 
-/** Both ends of what is selected, with as much again on both sides. */
-function comeNear(session: Session): void {
+/** Zooms to both ends of the selection, with a margin of the same length on each side. */
+function zoomToSelection(session: Session): void {
   const { model, selected } = session;
   if (selected < 0) return;
   const { trace, messages, effects, durationNs } = model;
@@ -186,12 +186,12 @@ function goIfAny(go: (event: number) => void, event: number): void {
   if (event >= 0) go(event);
 }
 
-/** The moment from which "next" counts: the selection's, else the window's start. */
+/** Returns the time that navigation starts from: the selected event's, or else the window's start. */
 function here({ selected, window, model }: Session): number {
   return selected >= 0 ? (model.trace.timesNs[selected] as number) : window.startNs;
 }
 
-function step({ session, go }: CommandContext, find: typeof eventBeside, direction: 1 | -1): void {
+function step({ session, go }: CommandContext, find: typeof adjacentEvent, direction: 1 | -1): void {
   goIfAny(go, find(session, direction));
 }
 
@@ -210,17 +210,19 @@ function rare({ session, go }: CommandContext, sorts: readonly RareSort[], direc
 
 function violation(session: Session, direction: 1 | -1): void {
   const { length } = session.model.info.verdict.violations;
-  // Before the first one is shown, both ways lead to an end.
+  // If no violation is shown yet, "next" goes to the first and "previous" to the last.
   const next = session.violation < 0 && direction < 0 ? -1 : session.violation + direction;
   if (length > 0) showViolation(session, (next + length) % length);
 }
 
-/** Runs commands for keys pressed anywhere but in fields and dialogs. Returns a function that stops listening. */
+/**
+ * Runs commands for keys pressed anywhere but in fields and dialogs. Returns a function that stops listening.
+ */
 export function attachKeys(context: CommandContext): () => void {
   const listener = (event: KeyboardEvent): void => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     if (event.target instanceof Element && isTaken(event.target, event.key)) return;
-    // Arrows, Home, Enter and Escape stay: nobody says them by accident.
+    // The setting disables only character keys, which speech input can trigger by accident.
     if (event.key.length === 1 && !singleKeysOn()) return;
     const name = nameOf(event);
     const found = commands.find(({ keys }) => keys.includes(name));
@@ -232,13 +234,13 @@ export function attachKeys(context: CommandContext): () => void {
   return () => removeEventListener('keydown', listener);
 }
 
-/** As the table of commands calls a key; Shift is a part of signs and letters already. */
+/** Returns a key's name in the command table. For character keys, `key` already reflects Shift. */
 function nameOf({ key, shiftKey }: KeyboardEvent): string {
   if (key === ' ') return 'Space';
   return shiftKey && key.startsWith('Arrow') ? `Shift+${key}` : key;
 }
 
-/** Whether the key means something to what has the focus: writing, pressing a button, scrolling what one reads. */
+/** Whether the focused element needs the key itself, for typing, activating a button or scrolling. */
 function isTaken(target: Element, key: string): boolean {
   if (target.closest('input, textarea, select, dialog[open]') !== null) return true;
   if (key === 'Enter' || key === ' ') {
@@ -250,16 +252,16 @@ function isTaken(target: Element, key: string): boolean {
 
 const storageKey = 'detcd-single-keys';
 
-/** The choice on this page, where nothing may be stored, too. */
+/** The setting for this session. It also works if localStorage is blocked. */
 let chosen: boolean | null = null;
 
-/** Whether single letters and signs are commands. Who speaks to the computer, or misses keys, can turn them off (WCAG 2.1.4). */
+/** Whether single-character shortcuts are enabled. Users must be able to turn them off (WCAG 2.1.4). */
 export function singleKeysOn(): boolean {
   if (chosen !== null) return chosen;
   try {
     return localStorage.getItem(storageKey) !== 'off';
   } catch {
-    // Storage may be forbidden.
+    // localStorage may be blocked.
     return true;
   }
 }
@@ -269,30 +271,30 @@ export function setSingleKeys(on: boolean): void {
   try {
     localStorage.setItem(storageKey, on ? 'on' : 'off');
   } catch {
-    // Only the memory of the choice is lost.
+    // The setting still applies, but is not remembered.
   }
 }
 
 type Direction = 1 | -1;
 type Wanted = (event: number) => boolean;
 
-/** The event after the selected one, or before it; the first in view if none is selected; -1 for none. */
-export function eventBeside(session: Session, direction: Direction): number {
+/** Returns the next or previous event, or -1. Without a selection, returns the first event in view. */
+export function adjacentEvent(session: Session, direction: Direction): number {
   return nearestEvent(session, direction, () => true);
 }
 
-/** The same on the lane of the selected event. */
+/** Like `adjacentEvent`, but stays on the selected event's lane. */
 function eventOnLane(session: Session, direction: Direction): number {
   const { lanes } = session.model.trace;
   const lane = lanes[session.selected];
   return nearestEvent(session, direction, (event) => lanes[event] === lane);
 }
 
-/** The event nearest in time on the lane below the selected one, or above it; lanes on which nothing happened are passed over. */
+/** Returns the event nearest in time on the lane below or above, skipping empty lanes. */
 function eventOnOtherLane(session: Session, direction: Direction): number {
   const { selected, model } = session;
   const { lanes, timesNs } = model.trace;
-  if (selected < 0) return eventBeside(session, direction);
+  if (selected < 0) return adjacentEvent(session, direction);
   const order = [
     ...model.info.lanes.filter(({ kind }) => kind === 'world'),
     ...model.machines,

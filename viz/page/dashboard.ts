@@ -1,7 +1,10 @@
-/** The results of a fleet, or of a swarm: counted in the worker, as `detcd report` counts them, and shown with a link to every run that failed. */
+/**
+ * The dashboard for fleet and swarm results, with a link to each failing run. The worker aggregates swarm
+ * results in the same way as `detcd report`.
+ */
 import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
-import { ask, fetchTrace } from '../model/run_source.ts';
+import { callWorker, fetchTrace } from '../model/run_source.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import type { FailedRun, FailureRow, ScenarioRow, SwarmReport } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from './header.ts';
@@ -9,7 +12,9 @@ import { MessageError } from '../../sim/base/message.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
-/** `address`: where a fleet's report was fetched, and its traces lie; null if it was dropped. */
+/**
+ * `address` is the URL of a fleet's report, which trace paths are relative to. It is null for a local file.
+ */
 export type Report = SwarmReport | (FleetReport & { readonly address: string | null });
 
 export function dashboardPage(report: Report): HTMLElement {
@@ -30,10 +35,10 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
       ? null
       : h('ol', { class: 'failures' }, ...some.map((each) => fleetFailure(each, address)));
   const states = { running: t`running`, done: t`done`, stopped: t`stopped` };
-  const builds = campaigns.map(({ id, build, state, trouble, done, seeds, failed, isMutants }) => [
+  const builds = campaigns.map(({ id, build, state, lastError, done, seeds, failed, isMutants }) => [
     h('td', {}, build),
     h('td', {}, String(id)),
-    h('td', {}, trouble === null || state === 'done' ? states[state] : `${states[state]}: ${trouble}`),
+    h('td', {}, lastError === null || state === 'done' ? states[state] : `${states[state]}: ${lastError}`),
     h(
       'td',
       {},
@@ -74,16 +79,16 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
       bars(Object.fromEntries(machines.map((each) => [each.name, each.seedsPerHour]))),
     ),
     ...titled(t`Closed failures`, list(failures.filter((each) => !open.includes(each)))),
-    ...titled(t`Failpoints that ended a member lately`, bars(report.failpoints)),
+    ...titled(t`Failpoints that fired recently`, bars(report.failpoints)),
     ...titled(
       t`Goals, the rarest first`,
-      rarest.length === 0 ? null : table([t`goal`, t`runs that reached it lately`], rarest),
+      rarest.length === 0 ? null : table([t`goal`, t`recent runs that reached it`], rarest),
     ),
   ];
 }
 
 function fleetFailure(
-  { id, seeds, sentence, build, firstBad, closedBy, shrunk, again, trace }: FleetFailure,
+  { id, seeds, message, build, firstBad, closedBy, shrunk, reproduce, trace }: FleetFailure,
   address: string | null,
 ): HTMLElement {
   const file =
@@ -92,7 +97,7 @@ function fleetFailure(
     'li',
     { class: 'failure' },
     h('h3', {}, h('span', { class: 'failure-count' }, `${count(seeds)} \u00d7`), t`failure ${id}`),
-    h('p', {}, translated(sentence)),
+    h('p', {}, translated(message)),
     h(
       'p',
       { class: 'quiet' },
@@ -103,10 +108,10 @@ function fleetFailure(
       : h(
           'details',
           {},
-          h('summary', {}, t`What it takes`),
+          h('summary', {}, t`Minimal fault schedule`),
           h('ul', {}, ...shrunk.map((line) => h('li', {}, line.split('  ').map(translated).join('  ')))),
         ),
-    h('pre', {}, again),
+    h('pre', {}, reproduce),
     file === null
       ? null
       : h(
@@ -117,29 +122,29 @@ function fleetFailure(
   );
 }
 
-/** What a swarm found: its verdict, how fast it went, failures by their signature, goals, failpoints, the canary. */
+/** Renders a swarm's verdict, throughput, failures by signature, goals, failpoints and canary. */
 function swarmParts(report: SwarmReport): Child[] {
-  const { failures, red, green } = report;
+  const { failures, reasons, passed } = report;
   return [
     h('h1', {}, t`A swarm`),
     h('p', { class: 'quiet' }, t`build ${report.build} \u00b7 ${report.files.join(', ')}`),
     h(
       'div',
-      { class: `swarm-verdict ${green ? 'passed' : 'violated'}`, role: 'status' },
+      { class: `swarm-verdict ${passed ? 'passed' : 'violated'}`, role: 'status' },
       h(
         'strong',
         {},
-        green ? t`\u2713 Green: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Red`,
+        passed ? t`\u2713 Passed: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Failed`,
       ),
-      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, translatedMessage(reason)))),
+      passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, translatedMessage(reason)))),
     ),
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),
-    ...titled(t`Runs done in each minute`, report.pace.length > 1 ? paceChart(report.pace) : null),
+    ...titled(t`Runs per minute`, report.pace.length > 1 ? paceChart(report.pace) : null),
     ...titled(t`Scenarios`, scenarioTable(report.scenarios)),
-    ...titled(t`Goals that were to be reached sometimes`, goalTable(report)),
+    ...titled(t`Coverage goals`, goalTable(report)),
     ...titled(t`Failpoints`, failpoints(report)),
-    ...titled(t`Faults done to the world`, bars(report.faults)),
+    ...titled(t`Injected faults`, bars(report.faults)),
   ];
 }
 
@@ -180,7 +185,7 @@ function figures({
 function scenarioTable(rows: readonly ScenarioRow[]): HTMLElement {
   const sorted = rows.toSorted((a, b) => b.failedRuns - a.failedRuns || (a.scenario < b.scenario ? -1 : 1));
   return table(
-    [t`scenario`, t`runs`, t`failed`, t`ms a run`, t`virtual time`, t`goals`],
+    [t`scenario`, t`runs`, t`failed`, t`ms per run`, t`virtual time`, t`goals`],
     sorted.map(({ scenario, runs, failedRuns, wallMs, virtualNs, goals }) => [
       h('td', {}, scenario),
       h('td', {}, count(runs)),
@@ -200,16 +205,16 @@ function goalTable({ scenarios, goalRuns }: SwarmReport): HTMLElement | null {
   return table(
     [t`goal`, t`scenario`, t`reached in`],
     goals.map(({ goal, scenario, reached, of }) => {
-      const judged = goalRuns > 0 && of >= goalRuns;
-      const mark = reached > 0 ? 'good' : judged ? 'bad' : 'warn';
-      const never = judged ? t` \u2717 never` : t` (too few runs to judge)`;
+      const isChecked = goalRuns > 0 && of >= goalRuns;
+      const mark = reached > 0 ? 'good' : isChecked ? 'bad' : 'warn';
+      const never = isChecked ? t` \u2717 never` : t` (too few runs to check)`;
       return [
         h('td', {}, translated(goal)),
         h('td', {}, scenario),
         h('td', { class: mark }, t`${count(reached)} of ${count(of)}${reached > 0 ? '' : never}`),
       ];
     }),
-    'words',
+    'prose',
   );
 }
 
@@ -221,7 +226,7 @@ function failpoints({ failpoints: fired, failpointsNeverArmed: never }: SwarmRep
   return h(
     'div',
     {},
-    h('p', {}, t`${ended} of ${all} places in the code ended a member.`),
+    h('p', {}, t`${ended} of ${all} failpoints crashed a member.`),
     bars(fired),
     never.length === 0 ? null : h('p', { class: 'warn' }, t`Never armed: ${never.join(', ')}.`),
   );
@@ -267,7 +272,7 @@ function table(
 
 const runsShown = 12;
 
-/** Failures of one cause together, the most frequent first, each with what makes it again. */
+/** Lists the failures grouped by signature, most frequent first, each with a command to reproduce it. */
 function failureList(failures: readonly FailureRow[]): HTMLElement {
   return h('ol', { class: 'failures' }, ...failures.map(group));
 }
@@ -292,7 +297,7 @@ function group(failure: FailureRow): HTMLElement {
     first === undefined ? null : h('pre', {}, first.again),
     h(
       'ul',
-      { class: 'failed-runs', 'aria-label': t`Runs that failed so: ${signature}` },
+      { class: 'failed-runs', 'aria-label': t`Runs with this failure: ${signature}` },
       ...runs.slice(0, runsShown).map(runLink),
     ),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more.toLocaleString('en-US')} more seeds`) : null,
@@ -300,17 +305,17 @@ function group(failure: FailureRow): HTMLElement {
 }
 
 function runLink(run: FailedRun): HTMLElement {
-  const words = `${run.scenario} ${run.seed}`;
-  if (!run.known) return h('li', { title: t`Its scenario is a file of its own: use the command` }, words);
-  return h('li', {}, h('a', { href: failedRunAddress(run), class: 'seed' }, words));
+  const label = `${run.scenario} ${run.seed}`;
+  if (!run.known) return h('li', { title: t`This run uses a scenario file: reproduce it with the command` }, label);
+  return h('li', {}, h('a', { href: failedRunAddress(run), class: 'seed' }, label));
 }
 
 const width = 720;
 const height = 90;
-/** A short swarm's columns are as narrow as those of one of so many minutes. */
+/** The chart spans at least this many minutes, so that a short swarm does not get very wide columns. */
 const minutesMin = 30;
 
-/** Runs per minute over the swarm's real time, as columns; the sentence below says the same. */
+/** Draws runs per wall-clock minute as a column chart, with a caption as its text alternative. */
 function paceChart(pace: readonly number[]): HTMLElement {
   const most = Math.max(1, ...pace);
   const step = width / Math.max(minutesMin, pace.length);
@@ -341,13 +346,13 @@ function paceChart(pace: readonly number[]): HTMLElement {
   return figure;
 }
 
-/** The words after `#` that make a run of a swarm again, with the sizes it had. */
+/** Returns the URL fragment that reproduces a swarm's run with its original options. */
 export function failedRunAddress({ scenario, seed, members, clients, durationMs, bugs }: FailedRun): string {
-  const words = new URLSearchParams({ scenario, seed });
+  const params = new URLSearchParams({ scenario, seed });
   for (const [name, value] of Object.entries({ members, clients, durationMs }))
-    if (value > 0) words.set(name, String(value));
-  if (bugs.length > 0) words.set('bugs', bugs.join(','));
-  return `#${words.toString()}`;
+    if (value > 0) params.set(name, String(value));
+  if (bugs.length > 0) params.set('bugs', bugs.join(','));
+  return `#${params.toString()}`;
 }
 
 /** "1 h 20 min", "3 min 20 s", "12 s". */
@@ -361,14 +366,14 @@ export function spanText(ms: number): string {
   return t`${hours} h ${Math.floor(seconds / 60) % 60} min`;
 }
 
-/** Counts the results of files that were dropped or chosen. Throws an Error whose message is for people. */
+/** Builds a report from local files. Throws an Error with a user-facing message. */
 export async function reportOfFiles(files: readonly File[]): Promise<Report> {
   return countedReport(
     await Promise.all(files.map(async (file) => ({ name: file.name, text: await file.text() }))),
   );
 }
 
-/** The same of an address, or several with commas between them. */
+/** Builds a report from one or more comma-separated URLs. */
 export async function reportOfAddress(addresses: string): Promise<Report> {
   const names = addresses.split(',');
   const bytes = await Promise.all(names.map((name) => fetchTrace(name)));
@@ -385,9 +390,9 @@ async function countedReport(
 ): Promise<Report> {
   const text = files[0]?.text ?? '';
   if (text.slice(0, 32).includes('"detcd fleet"')) return { ...(JSON.parse(text) as FleetReport), address };
-  const answer = await ask({ type: 'swarm', files }, () => undefined);
-  if (answer.type === 'swarm') return answer;
-  throw answer.type === 'error'
-    ? new MessageError(answer.error)
+  const response = await callWorker({ type: 'swarm', files }, () => undefined);
+  if (response.type === 'swarm') return response;
+  throw response.type === 'error'
+    ? new MessageError(response.error)
     : new Error(t`the worker could not read these results`);
 }

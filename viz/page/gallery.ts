@@ -1,20 +1,22 @@
-/** The known bugs as cards; and, beside the run of one of them, its story. */
-import { momentText } from '../../sim/base/moment_text.ts';
+/** The gallery of known bugs, and the panel that describes a bug next to its run. */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
-import { ask } from '../model/run_source.ts';
-import { later, t, translated, translatedMessage } from '../model/text.ts';
+import { callWorker } from '../model/run_source.ts';
+import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import type { Exhibit, Gallery } from '../model/worker_protocol.ts';
 import { showViolation } from '../panels/violation_panel.ts';
 import { languageSwitch, logo } from './header.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-/** Every known bug as a card, with a filter by family and words. One click runs its script. */
+/**
+ * Shows each known bug as a card, filterable by family and keyword. Clicking a card runs the bug's script.
+ */
 export function galleryPage(gallery: Gallery): HTMLElement {
   const { missing, totals } = gallery;
   const exhibits = gallery.exhibits.map((each) => ({
-    ...retold(each),
-    words: `${textOf(each)} ${textOf(retold(each))}`,
+    ...translateExhibit(each),
+    searchText: `${textOf(each)} ${textOf(translateExhibit(each))}`,
   }));
   const list = h('ul', { class: 'exhibits' });
   const found = h('p', { class: 'found', role: 'status' });
@@ -22,15 +24,15 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     type: 'search',
     class: 'find',
     placeholder: t`Find: fsync, compaction, etcd #15220 \u2026`,
-    'aria-label': t`Find bugs by words`,
+    'aria-label': t`Search bugs`,
   });
   let family: string | null = null;
   const render = (): void => {
-    const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
+    const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const shown = exhibits.filter(
       (exhibit) =>
         (family === null || familyOf(exhibit) === family) &&
-        words.every((word) => exhibit.words.includes(word)),
+        terms.every((word) => exhibit.searchText.includes(word)),
     );
     replaceChildren(list, ...shown.map(card));
     found.textContent =
@@ -56,7 +58,7 @@ export function galleryPage(gallery: Gallery): HTMLElement {
       h(
         'p',
         { class: 'lead' },
-        t`Bugs that etcd, raft and bbolt really had, each behind a switch of this program, each with the shortest story that shows it. Open one: its story is run here and now, and the timeline opens where a guarantee broke.`,
+        t`Real bugs from etcd, raft and bbolt. Each can be injected into detcd and has a minimal scenario that reproduces it. Open one to run it in your browser and jump to the violation.`,
       ),
       h('div', { class: 'gallery-tools' }, search, filters),
       found,
@@ -64,7 +66,7 @@ export function galleryPage(gallery: Gallery): HTMLElement {
       ...(missing.length === 0
         ? []
         : [
-            h('h2', {}, t`Not here`),
+            h('h2', {}, t`Not reproduced`),
             h(
               'ul',
               { class: 'missing' },
@@ -77,13 +79,13 @@ export function galleryPage(gallery: Gallery): HTMLElement {
   );
 }
 
-/** In the reader's language. `check` stays: it is a name, by which the violation is found. */
-export function retold(exhibit: Exhibit): Exhibit {
+/** Translates an exhibit. `check` is left alone, because it is the id that identifies the violation. */
+export function translateExhibit(exhibit: Exhibit): Exhibit {
   const { source, script } = exhibit;
-  const told = ['versions', 'title', 'cause', 'guarantee', 'missed', 'lesson'] as const;
+  const translatedFields = ['versions', 'title', 'cause', 'guarantee', 'missed', 'lesson'] as const;
   return {
     ...exhibit,
-    ...Object.fromEntries(told.map((field) => [field, translated(exhibit[field])])),
+    ...Object.fromEntries(translatedFields.map((field) => [field, translated(exhibit[field])])),
     source: source === 'none' ? source : translated(source),
     script: script && { ...script, schedule: script.schedule.map(translated) },
   };
@@ -121,7 +123,7 @@ function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | n
 }
 
 function card(exhibit: Exhibit): HTMLElement {
-  const { id, code, title, source, versions, guarantee, check, chance } = exhibit;
+  const { id, code, title, source, versions, guarantee, check, randomSearch } = exhibit;
   const address = exhibitAddress(exhibit);
   const fact = (name: string, value: string): HTMLElement[] => [h('dt', {}, name), h('dd', {}, value)];
   return h(
@@ -133,21 +135,24 @@ function card(exhibit: Exhibit): HTMLElement {
       code === null ? null : h('span', { class: 'exhibit-code' }, code),
       address === null ? title : h('a', { href: address }, title),
     ),
-    h('p', { class: 'exhibit-where' }, source === 'none' ? t`only planted` : `${source} \u00b7 ${versions}`),
+    h('p', { class: 'exhibit-where' }, source === 'none' ? t`synthetic` : `${source} \u00b7 ${versions}`),
     h('p', {}, guarantee),
     h(
       'dl',
       { class: 'facts' },
       ...fact(t`caught by`, check),
-      ...(chance === null ? [] : fact(t`by chance`, translatedMessage(chance))),
+      ...(randomSearch === null ? [] : fact(t`random search`, translatedMessage(randomSearch))),
       ...fact(t`name`, id),
     ),
   );
 }
 
-/** The story of a known bug beside its run: promised, the mistake, done, happened, lesson. As `detcd bugs run` tells it. */
-export function attachStory(parts: RunParts, english: Exhibit): void {
-  const exhibit = retold(english);
+/**
+ * Adds a panel with the bug's guarantee, cause, script, violation and lesson, as `detcd bugs run` prints
+ * them.
+ */
+export function attachBugPanel(parts: RunParts, english: Exhibit): void {
+  const exhibit = translateExhibit(english);
   const { session } = parts;
   const { violations } = session.model.info.verdict;
   const at = Math.max(
@@ -158,35 +163,35 @@ export function attachStory(parts: RunParts, english: Exhibit): void {
   const show = (): void => showViolation(session, at);
   const panel = h(
     'section',
-    { class: 'story', 'aria-labelledby': 'story-title', tabindex: -1 },
+    { class: 'bug-panel', 'aria-labelledby': 'bug-title', tabindex: -1 },
     h('p', { class: 'lesson-where' }, h('a', { href: '#gallery' }, t`Known bugs`)),
-    h('h2', { id: 'story-title' }, exhibit.code === null ? '' : `${exhibit.code}  `, exhibit.title),
+    h('h2', { id: 'bug-title' }, exhibit.code === null ? '' : `${exhibit.code}  `, exhibit.title),
     h('p', { class: 'quiet' }, t`${exhibit.source}; versions: ${exhibit.versions}`),
-    ...part(t`Promised`, h('p', {}, exhibit.guarantee)),
-    ...part(t`The mistake`, h('p', {}, exhibit.cause)),
+    ...part(t`Guarantee`, h('p', {}, exhibit.guarantee)),
+    ...part(t`The bug`, h('p', {}, exhibit.cause)),
     ...part(
       t`What was done`,
-      h('ol', {}, ...(exhibit.script?.schedule ?? []).map((sentence) => h('li', {}, sentence))),
+      h('ol', {}, ...(exhibit.script?.schedule ?? []).map((step) => h('li', {}, step))),
     ),
     ...part(
       t`What happened`,
       seen?.id === exhibit.check
-        ? h('p', { class: 'story-happened' }, translatedMessage(seen))
+        ? h('p', { class: 'bug-violation' }, translatedMessage(seen))
         : h('p', {}, t`The check \u201c${exhibit.check}\u201d found nothing in this run.`),
       seen?.id !== exhibit.check
         ? null
         : h(
             'button',
             { type: 'button', class: 'strong', onclick: show },
-            t`Show it at ${momentText(Math.round(seen.atNs / 1e6) * 1e6)}`,
+            t`Show it at ${formatVirtualTime(Math.round(seen.atNs / 1e6) * 1e6)}`,
           ),
       h('p', { class: 'quiet' }, t`Caught by: ${exhibit.check}. ${exhibit.missed}`),
     ),
     ...part(t`Lesson`, h('p', { class: 'lesson-home' }, exhibit.lesson)),
     h('pre', {}, `npx detcd bugs run ${exhibit.code ?? exhibit.id}`),
-    withoutIt(exhibit),
+    linkWithoutBug(exhibit),
   );
-  parts.page.classList.add('with-story');
+  parts.page.classList.add('with-bug-panel');
   parts.side.prepend(panel);
   if (seen !== undefined) show();
   parts.announce(`${exhibit.title}. ${translatedMessage(seen)}`);
@@ -196,21 +201,21 @@ function part(title: string, ...children: readonly (HTMLElement | null)[]): HTML
   return [h('h3', {}, title), ...children.filter((child) => child !== null)];
 }
 
-/** The same story on the right program. */
-function withoutIt({ script }: Exhibit): HTMLElement {
-  const words = new URLSearchParams(script === null ? {} : { scenario: script.scenario, seed: script.seed });
-  return h('p', {}, h('a', { href: `#${words.toString()}` }, t`The same story without the bug`));
+/** Links to the same scenario without the bug. */
+function linkWithoutBug({ script }: Exhibit): HTMLElement {
+  const params = new URLSearchParams(script === null ? {} : { scenario: script.scenario, seed: script.seed });
+  return h('p', {}, h('a', { href: `#${params.toString()}` }, t`The same scenario without the bug`));
 }
 
 let known: Promise<Gallery> | null = null;
 
-/** Asks the worker for the known bugs, once. Throws an Error whose message is for people. */
+/** Fetches the known bugs from the worker and caches them. Throws an Error with a user-facing message. */
 export function fetchGallery(): Promise<Gallery> {
-  known ??= ask({ type: 'gallery' }, () => undefined).then((answer) => {
-    if (answer.type === 'gallery') return answer;
-    throw answer.type === 'error'
-      ? new MessageError(answer.error)
-      : new Error(t`the worker knows of no bugs`);
+  known ??= callWorker({ type: 'gallery' }, () => undefined).then((response) => {
+    if (response.type === 'gallery') return response;
+    throw response.type === 'error'
+      ? new MessageError(response.error)
+      : new Error(t`the worker did not return the known bugs`);
   });
   known.catch(() => {
     known = null;
@@ -218,23 +223,25 @@ export function fetchGallery(): Promise<Gallery> {
   return known;
 }
 
-/** The words after `#` that run a bug's script, with its story beside the timeline; null for a bug without a script. */
+/**
+ * Returns the URL fragment that runs a bug's script and shows its description, or null if it has no script.
+ */
 export function exhibitAddress({ id, script }: Exhibit): string | null {
   if (script === null) return null;
   const { scenario, seed } = script;
   return `#${new URLSearchParams({ scenario, seed, bugs: id, bug: id }).toString()}`;
 }
 
-/** Families by the first letter of a bug's code, in the order of the list. */
+/** Bug families, by the first letter of the code, in display order. */
 export const families: readonly (readonly [letter: string, name: string])[] = [
-  ['B', later('storage')],
-  ['W', later('watch')],
-  ['L', later('leases')],
-  ['A', later('auth')],
+  ['B', translatable('storage')],
+  ['W', translatable('watch')],
+  ['L', translatable('leases')],
+  ['A', translatable('auth')],
   ['R', 'raft'],
-  ['D', later('disk')],
+  ['D', translatable('disk')],
   ['J', 'Jepsen'],
-  ['', later('only planted')],
+  ['', translatable('synthetic')],
 ];
 
 export function familyOf({ code }: Pick<Exhibit, 'code'>): string {

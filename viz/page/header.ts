@@ -1,9 +1,9 @@
-/** What stands above the lanes: which run this is, whether every promise held, buttons, and what the marks mean. */
-import { durationText } from '../../sim/faults/fault.ts';
+/** The header and legend above the timeline. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { groupNames } from '../model/messages.ts';
-import { countWords, t, translated } from '../model/text.ts';
+import { formatCount, t, translated } from '../model/text.ts';
 
 interface HeaderActions {
   readonly toggleTheme: () => void;
@@ -16,7 +16,7 @@ interface HeaderActions {
   readonly copyLink: () => void;
 }
 
-/** Which run this is, in the scenario's own sentence, and whether every promise held. */
+/** Renders the scenario's name and description, the run's statistics and verdict, and the toolbar. */
 export function header(session: Session, actions: HeaderActions, search: HTMLElement): HTMLElement {
   const { info } = session.model;
   return h(
@@ -27,7 +27,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       'div',
       { class: 'run-name' },
       h('h1', {}, info.scenario),
-      h('p', { title: translated(info.sentence) }, translated(info.sentence)),
+      h('p', { title: translated(info.description) }, translated(info.description)),
     ),
     counts(session),
     verdict(session),
@@ -48,7 +48,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
   );
 }
 
-/** Those of a live run go on with it. */
+/** Renders the run's statistics, and updates them as a live run advances. */
 function counts(session: Session): HTMLElement {
   const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
@@ -61,9 +61,9 @@ function counts(session: Session): HTMLElement {
       isOneCluster
         ? stat(t`members`, String(info.options.members))
         : stat(t`machines`, String(machines.length)),
-      stat(t`virtual time`, durationText(durationNs)),
-      stat(t`events`, countWords(trace.length)),
-      stat(t`lost`, countWords(info.summary.messages.dropped)),
+      stat(t`virtual time`, formatShortDuration(durationNs)),
+      stat(t`events`, formatCount(trace.length)),
+      stat(t`lost`, formatCount(info.summary.messages.dropped)),
       stat(t`elections`, String(info.summary.elections)),
     );
   };
@@ -77,7 +77,7 @@ function stat(name: string, value: string): HTMLElement {
 }
 
 function verdict(session: Session): HTMLElement {
-  if (session.live) return verdictPill('unknown', '\u25cf', t`live: not judged yet`);
+  if (session.live) return verdictPill('unknown', '\u25cf', t`live: not checked yet`);
   const { verdict: found } = session.model.info;
   const unknown = found.checks.some((check) => check.status === 'unknown');
   if (!found.passed) {
@@ -87,20 +87,20 @@ function verdict(session: Session): HTMLElement {
   }
   if (unknown) return verdictPill('unknown', '?', t`undecided`);
   const notGuaranteed = found.checks.filter((check) => check.status === 'not guaranteed').length;
-  const words = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not promised` : t`passed`;
-  return verdictPill('passed', '\u2713', words);
+  const label = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not guaranteed` : t`passed`;
+  return verdictPill('passed', '\u2713', label);
 }
 
-function verdictPill(kind: string, mark: string, words: string): HTMLElement {
+function verdictPill(kind: string, mark: string, label: string): HTMLElement {
   return h(
     'div',
-    { class: `verdict ${kind}`, title: words },
+    { class: `verdict ${kind}`, title: label },
     h('span', { 'aria-hidden': 'true' }, mark),
-    h('span', {}, words),
+    h('span', {}, label),
   );
 }
 
-/** Leads to the other language, and is written in that one. Who chooses the language listens for it: app.ts. */
+/** A button that switches to the other language, labelled in that language. app.ts handles its event. */
 export function languageSwitch(): HTMLElement {
   const [lang, name] = document.documentElement.lang === 'en' ? ['zh', '中文'] : ['en', 'English'];
   const onclick = (): void => void dispatchEvent(new CustomEvent('language', { detail: lang }));
@@ -120,22 +120,22 @@ export function logo(): HTMLElement {
   return element;
 }
 
-interface Entry {
-  readonly words: string;
+interface LegendEntry {
+  readonly label: string;
   readonly mark: readonly Element[];
 }
 
 const markWidth = 30;
 
-function entry(words: string, ...mark: readonly Element[]): Entry {
-  return { words, mark };
+function entry(label: string, ...mark: readonly Element[]): LegendEntry {
+  return { label, mark };
 }
 
 function rect(y: number, height: number, name: string): Element {
   return svg('rect', { x: 1, y, width: 28, height, rx: 2, class: name });
 }
 
-/** A role has no colour of its own: it wears its term's. */
+/** Draws a role's sample in three term colours, because colour shows the term and not the role. */
 function inTerms(y: number, height: number, name: string): Element[] {
   return [0, 1, 2].map((term) =>
     svg('rect', {
@@ -159,9 +159,9 @@ function arrow(name: string, open: boolean): Element[] {
 
 const crossPath = 'M11 4 L19 12 M19 4 L11 12';
 
-/** What the marks mean: the common ones above the timeline, all of them in the help. */
+/** Renders the legend. The timeline shows the `common` entries, and the help dialog shows `all`. */
 export function legend(extent: 'common' | 'all'): HTMLElement {
-  const roles: Entry[] = [
+  const roles: LegendEntry[] = [
     entry(t`leader`, ...inTerms(2, 12, 'term-solid')),
     entry(t`candidate`, ...inTerms(4, 8, 'term-hatch')),
     entry(t`follower`, ...inTerms(6, 4, 'term-pale')),
@@ -169,7 +169,7 @@ export function legend(extent: 'common' | 'all'): HTMLElement {
     entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
   ];
   const messages = groupNames.map((name) => entry(translated(name), ...arrow(`group-${name}`, false)));
-  const ends: Entry[] = [
+  const ends: LegendEntry[] = [
     entry(t`response`, ...arrow('group-append', true)),
     entry(
       t`lost`,
@@ -182,16 +182,16 @@ export function legend(extent: 'common' | 'all'): HTMLElement {
       svg('circle', { cx: 25, cy: 8, r: 3.4, class: 'fill disk' }),
     ),
   ];
-  const rarer: Entry[] = [
+  const rarer: LegendEntry[] = [
     entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
     entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
   ];
-  const operations: Entry[] = [
+  const operations: LegendEntry[] = [
     entry(t`write`, rect(3, 10, 'fill group-client')),
     entry(t`read`, rect(3, 10, 'fill group-client pale')),
     entry(t`unknown`, svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' })),
     entry(t`illegal`, rect(3, 10, 'illegal-box')),
-    entry(t`its place in the order`, svg('path', { d: 'M15 1 V15', class: 'stroke place' })),
+    entry(t`linearization point`, svg('path', { d: 'M15 1 V15', class: 'stroke place' })),
   ];
   return h(
     'div',
@@ -202,17 +202,17 @@ export function legend(extent: 'common' | 'all'): HTMLElement {
   );
 }
 
-function group(name: string, entries: readonly Entry[]): HTMLElement {
+function group(name: string, entries: readonly LegendEntry[]): HTMLElement {
   const list = h(
     'ul',
     {},
-    ...entries.map(({ words, mark }) => {
+    ...entries.map(({ label, mark }) => {
       const picture = svg(
         'svg',
         { width: markWidth, height: 16, viewBox: `0 0 ${markWidth} 16`, 'aria-hidden': 'true' },
         ...mark,
       );
-      const item = h('li', {}, words);
+      const item = h('li', {}, label);
       item.prepend(picture);
       return item;
     }),

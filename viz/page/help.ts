@@ -1,14 +1,14 @@
-/** The help, fetched when somebody first asks for it. */
+/** The help dialog. Loaded on first use. */
 import { h } from '../drawing/dom.ts';
 import { t, translated } from '../model/text.ts';
 import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
 import { legend } from './header.ts';
 
-/** Keys, pointer and legend in a dialog. */
+/** Creates the dialog with the keyboard shortcuts, pointer controls and legend. */
 export function helpDialog(): { readonly element: HTMLDialogElement; readonly toggle: () => void } {
   const rows = commands
     .filter((command) => command.shown !== '')
-    .map((command) => h('li', {}, h('kbd', {}, command.shown), h('span', {}, translated(command.words))));
+    .map((command) => h('li', {}, h('kbd', {}, command.shown), h('span', {}, translated(command.description))));
   const dialog = h(
     'dialog',
     { class: 'help', 'aria-labelledby': 'help-title' },
@@ -18,14 +18,14 @@ export function helpDialog(): { readonly element: HTMLDialogElement; readonly to
     h(
       'p',
       { class: 'quiet' },
-      t`Wheel: zoom. Drag, or Shift and wheel: move. Click: select. In the strip at the bottom, drag a stretch of time.`,
+      t`Wheel: zoom. Drag, or Shift and wheel: pan. Click: select. Drag in the bottom strip to choose a time range.`,
     ),
     h('h2', {}, t`Legend`),
     legend('all'),
     h(
       'p',
       { class: 'quiet' },
-      t`A band\u2019s colour and the number beside it are the term. Lost messages end at a cross. Red belongs to faults.`,
+      t`A band\u2019s colour and number show the term. Lost messages end at a cross. Red marks faults.`,
     ),
   );
   dialog.addEventListener('click', (event) => {
@@ -37,8 +37,8 @@ export function helpDialog(): { readonly element: HTMLDialogElement; readonly to
 function keysChoice(): HTMLElement {
   const input = h('input', { id: 'single-keys', type: 'checkbox', checked: singleKeysOn() });
   input.addEventListener('change', () => setSingleKeys(input.checked));
-  const words = t`single letters and signs are commands (arrows, Home, Enter and Esc always are)`;
-  return h('label', { for: 'single-keys', class: 'keys-choice' }, input, h('span', {}, words));
+  const label = t`enable single-character shortcuts (arrows, Home, Enter and Esc always work)`;
+  return h('label', { for: 'single-keys', class: 'keys-choice' }, input, h('span', {}, label));
 }
 
 function closeButton(): HTMLElement {

@@ -1,31 +1,31 @@
-/** The part of a link that says how one looks at a run: stretch of time, selection, search, lanes. */
+/** Stores view state in the URL: the time window, selection, search and lanes. */
 import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
 import type { ThemeName } from '../drawing/theme.ts';
-import { linkWords } from '../model/run_source.ts';
+import { linkParams } from '../model/run_source.ts';
 
-/** What a link says about the view: the selected event, the stretch of time, what was searched for, what is below the members. */
+/** The URL parameters that hold view state. */
 const viewNames = ['sel', 'from', 'to', 'filter', 'lanes'] as const;
 
-/** What a link says of the run that it was made from. */
+/** The URL parameters that record the link's format version, and the original run's build and digest. */
 const originNames = ['v', 'build', 'digest'] as const;
 
-/** The address without its view: two links with the same one show the same run. */
+/** Returns a URL's parameters without view state. Two URLs with the same result show the same run. */
 export function runOfLink(address: URL): string {
-  const words = linkWords(address);
-  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp']) words.delete(name);
-  words.sort();
-  return words.toString();
+  const params = linkParams(address);
+  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp']) params.delete(name);
+  params.sort();
+  return params.toString();
 }
 
-/** Shows what the link asks for. Times are nanoseconds; what is missing or no number stays as it is. */
+/** Applies a URL's view state. Times are in nanoseconds. Missing or invalid values are ignored. */
 export function applyLink(address: URL, session: Session): void {
-  const words = linkWords(address);
+  const params = linkParams(address);
   const number = (name: string): number => {
-    const text = words.get(name);
+    const text = params.get(name);
     return text === null || text === '' ? Number.NaN : Number(text);
   };
-  const lanes = lowerLaneNames.find((name) => name === words.get('lanes'));
+  const lanes = lowerLaneNames.find((name) => name === params.get('lanes'));
   if (lanes !== undefined) session.showLanes(lanes);
   const [from, to, event] = [number('from'), number('to'), number('sel')];
   if (to > from) session.show({ startNs: from, endNs: to });
@@ -35,18 +35,18 @@ export function applyLink(address: URL, session: Session): void {
   }
 }
 
-/** The address of exactly this view. */
+/** Returns the URL of the current view. */
 export function linkTo(address: URL, session: Session, theme: ThemeName): string {
-  const words = new URLSearchParams(address.hash.slice(1));
-  for (const name of viewNames) words.delete(name);
+  const params = new URLSearchParams(address.hash.slice(1));
+  for (const name of viewNames) params.delete(name);
   const { window, selected, query, lowerLanes } = session;
-  words.set('from', String(Math.floor(window.startNs)));
-  words.set('to', String(Math.ceil(window.endNs)));
-  if (selected >= 0) words.set('sel', String(selected));
-  if (query !== '') words.set('filter', query);
-  if (lowerLanes !== 'clients') words.set('lanes', lowerLanes);
-  words.set('theme', theme);
+  params.set('from', String(Math.floor(window.startNs)));
+  params.set('to', String(Math.ceil(window.endNs)));
+  if (selected >= 0) params.set('sel', String(selected));
+  if (query !== '') params.set('filter', query);
+  if (lowerLanes !== 'clients') params.set('lanes', lowerLanes);
+  params.set('theme', theme);
   const link = new URL(address);
-  link.hash = words.toString();
+  link.hash = params.toString();
   return link.href;
 }

@@ -1,8 +1,8 @@
 /**
- * The page of one run: all its parts, and how they are put together. What nobody needs to look at a run (help, saving, the table of events,
- * changing the run) is fetched late.
+ * Assembles the page for one run. Optional features are loaded lazily: help, export, the event table and the
+ * controls that change a run.
  */
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { attachPointer, Tooltip } from '../drawing/pointer.ts';
@@ -11,34 +11,34 @@ import type { Theme } from '../drawing/theme.ts';
 import { Timeline } from '../drawing/timeline.ts';
 import type { RunParts } from '../lessons/player.ts';
 import type { ControlledRun, RunControls } from '../live/run_controls.ts';
-import type { Workshop } from '../live/workshop.ts';
-import { eventSentence } from '../model/event_words.ts';
+import type { Workspace } from '../live/workspace.ts';
+import { describeTraceEvent } from '../model/describe_event.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { linkWords } from '../model/run_source.ts';
+import { linkParams } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { CompareControl } from '../panels/compare.ts';
-import { coneWords } from '../panels/event_panel.ts';
+import { describeCone } from '../panels/event_panel.ts';
 import { Inspector, splitter } from '../panels/inspector.ts';
-import { laneChoice, laneWords } from '../panels/lane_choice.ts';
+import { laneChoice, describeLanes } from '../panels/lane_choice.ts';
 import { Overview } from '../panels/overview.ts';
 import { SearchBar } from '../panels/search.ts';
 import type { Stage } from '../panels/stage.ts';
 import { TransportBar } from '../panels/transport.ts';
 import { violationPanel } from '../panels/violation_panel.ts';
-import { attachKeys, eventBeside } from './commands.ts';
+import { attachKeys, adjacentEvent } from './commands.ts';
 import { header, legend } from './header.ts';
 import { applyLink, linkTo } from './link.ts';
 
-/** A run on the page. */
+/** A handle to the displayed run. */
 export interface OpenRun {
-  /** Shows what a link to this run asks for. */
+  /** Applies the view state of a URL for this run. */
   readonly follow: (address: URL) => void;
-  /** The stretch of time that is shown. */
+  /** Returns the visible time range. */
   readonly window: () => TimeWindow;
   readonly show: (window: TimeWindow) => void;
-  /** For whoever guides through the run. */
+  /** The parts that a lesson or a bug's description attaches to. */
   readonly parts: RunParts;
-  /** Takes its listeners off the window again. */
+  /** Removes the page's global listeners and stops its background work. */
   readonly close: () => void;
 }
 
@@ -48,15 +48,15 @@ export function openRun(
   model: RunModel,
   theme: Theme,
   open: () => void,
-  workshop: Workshop,
+  workspace: Workspace,
 ): OpenRun {
   const session = new Session(model);
-  session.live = workshop.underway !== null;
+  session.live = workspace.underway !== null;
   const timeline = new Timeline(session, theme);
   const overview = new Overview(session, theme);
   const tooltip = new Tooltip();
   const live = h('div', { class: 'live', role: 'status', 'aria-live': 'polite' });
-  const say = (words: string): void => void (live.textContent = words);
+  const announce = (message: string): void => void (live.textContent = message);
   const dialogs = h('div', { class: 'late' });
   const go = goIn(session);
   const search = new SearchBar(session, go);
@@ -65,29 +65,29 @@ export function openRun(
   const side = h('div', { class: 'side' }, inspector.element);
   const top = h('div', { class: 'compare-top' });
   const compare = new CompareControl(session, theme, tooltip, { top, lanes: pair, side });
-  const view = { session, timeline, say, go, compare };
-  const copy = (): void => void copyLink(session, workshop, theme, say);
-  const controls = new LateControls(workshop, { ...view, copyLink: copy });
-  const transport = transportOf(session, go, say);
-  const stage = lateStage(session, theme, controls, workshop, pair);
+  const view = { session, timeline, announce, go, compare };
+  const copy = (): void => void copyLink(session, workspace, theme, announce);
+  const controls = new LazyControls(workspace, { ...view, copyLink: copy });
+  const transport = transportOf(session, go, announce);
+  const stage = lazyStage(session, theme, controls, workspace, pair);
   const actions = {
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
     controls,
     stage: () => stage((made) => made.toggle()),
     forks: () => controls.openForks(),
-    ...lateDialogs(session, timeline, dialogs, say),
+    ...lazyDialogs(session, timeline, dialogs, announce),
     search,
     inspector,
     transport,
     ...viewActions(session, theme),
     open,
   };
-  announceChanges(session, say);
+  announceChanges(session, announce);
   attachPointer(timeline, session, tooltip);
   const detach = attachKeys({ session, go, ...actions });
   const below = belowLanes(session, transport, actions.stage);
-  const lanes = [pair, lateTable(session, go, say), below, overview.element];
+  const lanes = [pair, lazyTable(session, go, announce), below, overview.element];
   const above = [header(session, actions, search.element), violationPanel(session), ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
   replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers]), ...layers);
@@ -101,7 +101,7 @@ export function openRun(
       timeline,
       side,
       page: root.querySelector('.run') ?? root,
-      announce: say,
+      announce,
       setStage: (cast, isShown) => stage((made) => made.set(cast, isShown)),
       compareWith: (other, name) => compare.with(other, name),
     },
@@ -112,12 +112,12 @@ export function openRun(
   };
 }
 
-/** Shows all that a link says of the view. */
+/** Applies all view state from a URL. */
 function followLink(address: URL, session: Session, search: SearchBar, compare: CompareControl): void {
-  const words = linkWords(address);
+  const params = linkParams(address);
   applyLink(address, session);
-  search.follow(words.get('filter'));
-  compare.follow(words.get('cmp'));
+  search.follow(params.get('filter'));
+  compare.follow(params.get('cmp'));
 }
 
 function goIn(session: Session): (event: number) => void {
@@ -130,37 +130,37 @@ function goIn(session: Session): (event: number) => void {
 function transportOf(
   session: Session,
   go: (event: number) => void,
-  say: (words: string) => void,
+  announce: (message: string) => void,
 ): TransportBar {
   const step = (direction: 1 | -1): void => {
-    const event = eventBeside(session, direction);
+    const event = adjacentEvent(session, direction);
     if (event >= 0) go(event);
   };
-  return new TransportBar(session, { step, say });
+  return new TransportBar(session, { step, announce });
 }
 
-/** A live run has a bar of its own, above. */
+/** Builds the bar below the lanes. A live run has no playback controls here, because it has the live bar. */
 function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
   const choice = laneChoice(session);
   const toStage = button(t`Stage`, t`Stage: watch it in slow motion (S)`, stage, 'plain to-stage');
   return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
 }
 
-/** Returns the way to the stage, whose code is fetched when somebody first takes it. */
-function lateStage(
+/** Returns a function that loads the stage on first use and passes it to a callback. */
+function lazyStage(
   session: Session,
   theme: Theme,
-  controls: LateControls,
-  workshop: Workshop,
+  controls: LazyControls,
+  workspace: Workspace,
   lanes: HTMLElement,
 ): (use: (stage: Stage) => void) => void {
   let stage: Promise<Stage> | null = null;
-  const asked = linkWords(new URL(location.href));
+  const requested = linkParams(new URL(location.href));
   const address = async (): Promise<URL | null> =>
-    workshop.isDropped && (await workshop.whyNot()) !== null ? null : runAddress(workshop);
+    workspace.isDropped && (await workspace.whyNot()) !== null ? null : runAddress(workspace);
   const host = {
     lanes,
-    live: workshop.underway?.live ?? null,
+    live: workspace.underway?.live ?? null,
     actOn: controls.actOn.bind(controls),
     address,
   };
@@ -168,22 +168,22 @@ function lateStage(
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  if (asked.has('stage') || asked.has('embed')) withStage((made) => made.toggle());
+  if (requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }
 
-/** Made when they are asked for: they are a part of the page that most never see. */
-function lateDialogs(
+/** Sets up the help and export dialogs, which are loaded on first use. */
+function lazyDialogs(
   session: Session,
   timeline: Timeline,
   place: HTMLElement,
-  say: (words: string) => void,
+  announce: (message: string) => void,
 ): Record<'help' | 'exporting', () => void> {
-  const help = new LateDialog(place, async () => (await import('./help.ts')).helpDialog(), say);
-  const exporting = new LateDialog(
+  const help = new LazyDialog(place, async () => (await import('./help.ts')).helpDialog(), announce);
+  const exporting = new LazyDialog(
     place,
     async () => new (await import('../panels/export_dialog.ts')).ExportDialog(session, timeline),
-    say,
+    announce,
   );
   return { help: () => help.toggle(), exporting: () => exporting.toggle() };
 }
@@ -200,74 +200,74 @@ function page(above: readonly Child[], lanes: readonly Child[], beside: readonly
   return h('div', { class: 'run' }, ...above, h('main', { class: 'work' }, center, ...beside));
 }
 
-/** What somebody who does not see the picture should hear. */
-function announceChanges(session: Session, say: (words: string) => void): void {
+/** Announces view changes to screen readers. */
+function announceChanges(session: Session, announce: (message: string) => void): void {
   session.onChange((change) => {
     const playing = session.playheadNs >= 0;
-    // While it plays, sentence would follow on sentence.
-    if (change === 'selection' ? !playing : change === 'playhead' && !playing) say(announcement(session));
-    else if (change === 'cone') say(coneWords(session));
-    else if (change === 'lanes') say(laneWords(session));
+    // Do not announce selections during playback, where they change too quickly.
+    if (change === 'selection' ? !playing : change === 'playhead' && !playing) announce(announcement(session));
+    else if (change === 'cone') announce(describeCone(session));
+    else if (change === 'lanes') announce(describeLanes(session));
   });
 }
 
-/** The address that makes the run again; where that can't be done, the address as it is. */
-async function runAddress(workshop: Workshop): Promise<URL> {
+/** Returns a URL that reproduces the run, or the current URL if that is not possible. */
+async function runAddress(workspace: Workspace): Promise<URL> {
   const address = new URL(location.href);
-  const words = await workshop.linkWords();
-  if (words !== null) {
+  const params = await workspace.linkParams();
+  if (params !== null) {
     address.search = '';
-    address.hash = words.toString();
+    address.hash = params.toString();
   }
   return address;
 }
 
-/** Says for a moment that it worked. `say` tells those who do not see it. */
+/** Briefly shows a confirmation. Screen readers get a separate announcement. */
 function showCopied(): void {
   const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, t`\u2713 Link copied`);
   document.querySelector('.run')?.append(note);
   setTimeout(() => note.remove(), 2500);
 }
 
-/** Puts a link to exactly this view into the address and the clipboard. */
+/** Copies a link to the current view, and also puts it in the address bar unless the run is live. */
 async function copyLink(
   session: Session,
-  workshop: Workshop,
+  workspace: Workspace,
   theme: Theme,
-  say: (words: string) => void,
+  announce: (message: string) => void,
 ): Promise<void> {
-  const link = linkTo(await runAddress(workshop), session, theme.name);
+  const link = linkTo(await runAddress(workspace), session, theme.name);
   if (!session.live) history.replaceState(null, '', link);
   navigator.clipboard?.writeText(link).then(showCopied, () => undefined);
-  say(
-    session.live ? t`A link to the run until now is in the clipboard` : t`The address is a link to this view`,
+  announce(
+    session.live ? t`Copied a link to the run so far` : t`The address is a link to this view`,
   );
 }
 
 function announcement(session: Session): string {
   const { selected, model } = session;
   if (selected < 0) return t`Nothing selected`;
-  return `${momentText(model.trace.timesNs[selected] as number)}: ${eventSentence(model, selected)}`;
+  return `${formatVirtualTime(model.trace.timesNs[selected] as number)}: ${describeTraceEvent(model, selected)}`;
 }
 
-/** What opens when it is closed and closes when it is open. */
+/** A dialog that can be toggled open and closed. */
 interface Toggled {
   readonly element: HTMLDialogElement;
   readonly toggle: () => void;
 }
 
-/** A dialog that is made, and whose code is fetched, when somebody first asks for it. */
-class LateDialog {
+/** A dialog that is loaded and created on first use. */
+class LazyDialog {
   private readonly place: HTMLElement;
   private readonly make: () => Promise<Toggled>;
-  private readonly say: (words: string) => void;
+  private readonly announce: (message: string) => void;
   private made: Promise<Toggled> | null = null;
 
-  /** `place`: where it goes; `say`: for the reason why it can't be had. */
-  constructor(place: HTMLElement, make: () => Promise<Toggled>, say: (words: string) => void) {
+  /** `place` is the dialog's container. `announce` reports a loading error. */
+  constructor(place: HTMLElement, make: () => Promise<Toggled>, announce: (message: string) => void) {
     this.place = place;
     this.make = make;
-    this.say = say;
+    this.announce = announce;
   }
 
   toggle(): void {
@@ -278,40 +278,40 @@ class LateDialog {
     this.made
       .then((dialog) => dialog.toggle())
       .catch((error: unknown) => {
-        // The next time may find the server there again.
+        // Retry on the next use: the server may be reachable again.
         this.made = null;
-        this.say(t`It can't be opened: ${reasonOf(error)}`);
+        this.announce(t`It can't be opened: ${reasonOf(error)}`);
       });
   }
 }
 
-/** Once they were fetched. */
+/** Null until the module has loaded. */
 let Controls: typeof RunControls | null = null;
 
-/** Fetches what changes a run. Who shows a live run waits for it, so that its bar is there from the first moment. */
+/** Loads the run controls. Await this before showing a live run, so that its bar appears immediately. */
 export async function fetchControls(): Promise<typeof RunControls> {
   Controls ??= (await import('../live/run_controls.ts')).RunControls;
   return Controls;
 }
 
-/** By then the run stands on the screen, and the first key or click that changes it is still to come. */
+/** Preload the controls after the first paint, but before the user is likely to need them. */
 const fetchesAfterMs = 500;
 
-/** What a person can do to the run. Its code is fetched when the run has been shown, or when somebody asks for it before. */
-class LateControls {
-  /** Above the lanes, and dialogs: empty places until it is there. */
+/** A proxy for `RunControls`, which is loaded shortly after the run appears, or on first use. */
+class LazyControls {
+  /** Placeholders that the real elements replace once the controls are created. */
   top: readonly HTMLElement[] = [h('div', { hidden: true })];
   layers: readonly HTMLElement[] = [h('div', { hidden: true })];
   private made: RunControls | null = null;
-  private readonly workshop: Workshop;
+  private readonly workspace: Workspace;
   private readonly view: ControlledRun;
 
-  constructor(workshop: Workshop, view: ControlledRun) {
-    this.workshop = workshop;
+  constructor(workspace: Workspace, view: ControlledRun) {
+    this.workspace = workspace;
     this.view = view;
     if (Controls !== null) this.make(Controls);
-    else if (workshop.underway !== null || workshop.mismatch !== null) this.use(() => undefined);
-    // If it can't be had, whoever asks for it hears why.
+    else if (workspace.underway !== null || workspace.mismatch !== null) this.use(() => undefined);
+    // Ignore preload errors. `use` retries and reports them.
     else setTimeout(() => void fetchControls().catch(() => undefined), fetchesAfterMs);
     const { timeline } = view;
     timeline.element.addEventListener('contextmenu', (event) => {
@@ -322,7 +322,7 @@ class LateControls {
   }
 
   private make(Fetched: typeof RunControls): RunControls {
-    const made = new Fetched(this.workshop, this.view);
+    const made = new Fetched(this.workspace, this.view);
     this.top[0]?.replaceWith(...made.top);
     this.layers[0]?.replaceWith(...made.layers);
     this.top = made.top;
@@ -331,15 +331,15 @@ class LateControls {
     return made;
   }
 
-  /** At once if it is there. */
+  /** Calls `what` with the controls, synchronously if they are already loaded. */
   private use(what: (controls: RunControls) => void): void {
     if (this.made !== null) return what(this.made);
     fetchControls()
       .then((Fetched) => {
-        // Meanwhile the person may have gone elsewhere.
+        // The user may have navigated away in the meantime.
         if (this.view.timeline.element.isConnected) what(this.made ?? this.make(Fetched));
       })
-      .catch((error: unknown) => this.view.say(t`The run can't be changed: ${String(error)}`));
+      .catch((error: unknown) => this.view.announce(t`The run can't be changed: ${String(error)}`));
   }
 
   actHere(): void {
@@ -350,19 +350,19 @@ class LateControls {
     this.use((controls) => controls.actOn(...meant));
   }
 
-  askClient(): void {
-    this.use((controls) => controls.askClient());
+  openCallForm(): void {
+    this.use((controls) => controls.openCallForm());
   }
 
   openForks(): void {
     this.use((controls) => void controls.openForks());
   }
 
-  compareOr(ask: () => void): void {
-    this.use((controls) => controls.compareOr(ask));
+  compareOr(fallback: () => void): void {
+    this.use((controls) => controls.compareOr(fallback));
   }
 
-  /** Of a live run all is there. */
+  /** This needs no loading, because a live run's controls are loaded before it is shown. */
   toggleLive(): boolean {
     return this.made?.toggleLive() ?? false;
   }
@@ -376,13 +376,16 @@ class LateControls {
   }
 }
 
-/** The place of the event table, whose code is fetched when somebody first asks for it. `say`: for the reason why it can't be had. */
-function lateTable(session: Session, go: (event: number) => void, say: (words: string) => void): HTMLElement {
+/**
+ * Returns a placeholder for the event table, which is loaded on first use. `announce` reports a loading
+ * error.
+ */
+function lazyTable(session: Session, go: (event: number) => void, announce: (message: string) => void): HTMLElement {
   const place = h('div', { hidden: true });
-  let asked = false;
+  let requested = false;
   session.onChange((change) => {
-    if (change !== 'table' || asked) return;
-    asked = true;
+    if (change !== 'table' || requested) return;
+    requested = true;
     import('../panels/event_table.ts')
       .then(({ EventTable }) => {
         const table = new EventTable(session, go);
@@ -390,8 +393,8 @@ function lateTable(session: Session, go: (event: number) => void, say: (words: s
         table.toggle();
       })
       .catch((error: unknown) => {
-        asked = false;
-        say(t`The table can't be opened: ${String(error)}`);
+        requested = false;
+        announce(t`The table can't be opened: ${String(error)}`);
       });
   });
   return place;

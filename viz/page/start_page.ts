@@ -1,74 +1,75 @@
-/** The page that one sees without a run: what this is, and every way to a run. It is fetched only then. */
+/** The start page, shown when no run is open. Loaded on demand. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
 import { phoneShape, Ring } from '../drawing/ring.ts';
 import { palettes } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
-import { later, t, translated } from '../model/text.ts';
+import { translatable, t, translated } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
 import { filmAfter, newsAt } from '../panels/stage.ts';
 import { languageSwitch, logo } from './header.ts';
 import '../style/live.css';
 import '../style/pages.css';
 
-/** A file that could not be shown, and why. */
-export interface Mistake {
+/** A file that could not be opened, and the reason. */
+export interface LoadFailure {
   readonly name: string;
   readonly reason: string;
 }
 
-interface StoryLink {
+interface ScenarioLink {
   readonly href: string;
   readonly name: string;
-  readonly words: string;
+  readonly description: string;
 }
 
-/** Runs that fail: a planted bug each, and the checkers that find it. */
-const brokenRuns = [
+/** Example runs that fail because of an injected bug. */
+const failingRuns = [
   {
     scenario: 'majority-crash',
     href: '#scenario=recorded-majority-crash&seed=14&bugs=respond-before-fsync',
-    name: later('majority-crash, broken'),
-    words: later(
-      'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
+    name: translatable('majority-crash, broken'),
+    description: translatable(
+      'The same scenario with an injected bug: members respond before they fsync. The checkers find it.',
     ),
   },
   {
     scenario: 'leader-isolated',
     href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads',
-    name: later('leader-isolated, a stale read'),
-    words: later(
-      'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
+    name: translatable('leader-isolated, a stale read'),
+    description: translatable(
+      'With an injected bug, a partitioned leader keeps serving reads locally: find out why in three minutes.',
     ),
   },
 ];
 
-/** What a beginner reads here. */
+/** The introduction, written for beginners. */
 const welcome = () => ({
   headline: t`Watch machines agree. `,
   dare: t`Then break them.`,
   lead: t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, breaks it, and checks every answer.`,
   wish: t`I want to understand`,
-  promise: t`How do computers agree? Five short lessons, from zero.`,
+  pitch: t`How do computers agree? Five short lessons, from zero.`,
   begin: t`Begin`,
 });
 
 /**
- * What one sees without a trace: what this is, four doors for four people, and everything that can be run here. `pick` asks for a file;
- * `scenarios` are none where nothing can be run. What comes with them is added at the end, so that nothing moves.
+ * Renders the introduction, four entry points and the scenario catalogue. `pick` opens the file picker.
+ * `scenarios` resolves to an empty list if there is no simulator. Content that depends on it is appended at
+ * the end, to avoid layout shifts.
  */
 export function startPage(
   pick: () => void,
   scenarios: Promise<readonly CatalogueEntry[]>,
-  mistake: Mistake | null,
+  failure: LoadFailure | null,
 ): HTMLElement {
   const more = h(
     'nav',
-    { class: 'beside-doors', 'aria-label': t`More to see` },
-    h('a', { href: '#gallery' }, t`Known bugs, each in its shortest story`),
+    { class: 'more-links', 'aria-label': t`More to see` },
+    h('a', { href: '#gallery' }, t`Known bugs, each with a minimal scenario`),
   );
   const { headline, dare, lead } = welcome();
-  // What comes after it has words that a beginner does not know.
+  // The first screen avoids technical terms. The content below it uses them.
   const first = h(
     'div',
     { class: 'first-screen' },
@@ -79,8 +80,8 @@ export function startPage(
       h('h1', {}, headline, h('br', {}), dare),
       h('p', { class: 'lead' }, lead),
     ),
-    mistake === null ? null : errorBox(mistake),
-    h('div', { class: 'doors' }, ...doors(pick)),
+    failure === null ? null : errorBox(failure),
+    h('div', { class: 'entry-cards' }, ...entryCards(pick)),
     languageSwitch(),
     h('h2', {}, t`More, for those who know the subject \u2193`),
   );
@@ -96,7 +97,7 @@ export function startPage(
         h('a', { href: '#live=on' }, t`An empty cluster, live`),
       );
       card.append(startForm(found), catalogueOf(linksTo(found)));
-      // The doors work without it.
+      // The animation is decorative, so ignore its errors.
       runBehind(first).catch(() => undefined);
     }
     card.append(
@@ -107,75 +108,80 @@ export function startPage(
   return h('main', { class: 'start front' }, card);
 }
 
-function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
-  const isThere = ({ scenario }: (typeof brokenRuns)[number]): boolean =>
+function linksTo(scenarios: readonly CatalogueEntry[]): readonly ScenarioLink[] {
+  const isThere = ({ scenario }: (typeof failingRuns)[number]): boolean =>
     scenarios.some(({ name }) => name === scenario);
-  const stories = scenarios.map(({ name, sentence }) => ({
+  const links = scenarios.map(({ name, description }) => ({
     href: `#scenario=${encodeURIComponent(name)}&seed=1`,
     name,
-    words: sentence,
+    description,
   }));
   return [
-    ...brokenRuns
+    ...failingRuns
       .filter(isThere)
       .toReversed()
-      .map(({ href, name, words }) => ({ href, name: translated(name), words })),
-    ...stories,
+      .map(({ href, name, description }) => ({ href, name: translated(name), description })),
+    ...links,
   ];
 }
 
-/** A beginner, a teacher, somebody with a failure, somebody with a swarm's report: one click each. */
-function doors(pick: () => void): HTMLElement[] {
-  const door = (to: string | null, path: string, name: string, words: string, way: string): HTMLElement => {
-    const inside = [icon(path), h('strong', {}, name), h('span', {}, words), h('em', {}, `${way} \u2192`)];
+/**
+ * Returns one entry point each for beginners, teachers, users with a failing trace and users with swarm
+ * results.
+ */
+function entryCards(pick: () => void): HTMLElement[] {
+  const entryCard = (to: string | null, path: string, name: string, description: string, way: string): HTMLElement => {
+    const inside = [icon(path), h('strong', {}, name), h('span', {}, description), h('em', {}, `${way} \u2192`)];
     return to === null
-      ? h('button', { type: 'button', class: 'door drop takes', onclick: pick }, ...inside)
-      : h('a', { class: 'door', href: to }, ...inside);
+      ? h('button', { type: 'button', class: 'entry-card drop takes', onclick: pick }, ...inside)
+      : h('a', { class: 'entry-card', href: to }, ...inside);
   };
-  const { wish, promise, begin } = welcome();
+  const { wish, pitch, begin } = welcome();
   return [
-    door(
+    entryCard(
       '#lesson=agree',
       'M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15',
       wish,
-      promise,
+      pitch,
       begin,
     ),
-    door(
+    entryCard(
       '#lessons',
       'M3 3 H29 V19 H3 Z M16 19 V23 M10 27 L16 23 L22 27 M9 14 L14 9 L18 12 L23 7',
       t`I teach`,
-      t`All lessons, a presenter mode with notes, clips for slides, one file for a stick.`,
+      t`All lessons, a presenter mode with notes, clips for slides, one file for offline use.`,
       t`See the lessons`,
     ),
-    door(
+    entryCard(
       null,
       'M4 8 H28 M4 16 H14 M20 12 L28 20 M28 12 L20 20 M4 24 H28',
       t`I have a failure`,
-      t`Drop its trace (.detcd) anywhere on this page. It opens where a guarantee broke.`,
+      t`Drop its trace (.detcd) anywhere on this page. It opens at the first violation.`,
       t`Choose a trace`,
     ),
-    door(
+    entryCard(
       null,
       'M4 26 V16 H9 V26 M13 26 V8 H18 V26 M22 26 V12 H27 V26',
       t`I have a swarm\u2019s report`,
-      t`Drop its results (.jsonl), all shards at once: failures by their cause, each a click from its run.`,
+      t`Drop its results (.jsonl), all shards at once: failures grouped by cause, with links to their runs.`,
       t`Choose results`,
     ),
   ];
 }
 
-// --- the cluster behind the headline
+// --- The animated cluster next to the headline
 
 const behind = { scenario: 'lesson-leaders-die', seed: '1', options: { durationMs: 120_000 } };
-/** By then somebody leads. */
+/** The cluster has a leader by this time. */
 const behindFromNs = 2_200_000_000;
-/** So far the run is ahead of its film. */
+/** How far the simulation runs ahead of the animation. */
 const aheadNs = 100_000_000;
-/** Half of a screen's frames are enough for it. */
+/** Limits the animation to about 30 frames per second. */
 const frameMsMin = 30;
 
-/** A live run in everyday words, for as long as the page is shown. It comes last in `place` for the keyboard, and at the top for the eye. */
+/**
+ * Animates a live run until the start page closes. It comes last in tab order, and CSS places it at the top.
+ */
 async function runBehind(place: HTMLElement): Promise<void> {
   const live = await LiveRun.open(behind, null, behindFromNs + aheadNs);
   const picture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
@@ -218,35 +224,35 @@ function icon(path: string): SVGElement {
   return svg(
     'svg',
     { viewBox: '0 0 32 28', width: 32, height: 28, 'aria-hidden': 'true' },
-    svg('path', { d: path, class: 'door-line' }),
+    svg('path', { d: path, class: 'entry-icon' }),
   );
 }
 
-/** Everything that can be run here, found by words of the reader's language, or English ones. */
-function catalogueOf(links: readonly StoryLink[]): HTMLElement {
+/** Renders the scenario list, searchable in the current language and in English. */
+function catalogueOf(links: readonly ScenarioLink[]): HTMLElement {
   const list = h('ul', { class: 'try' });
   const found = h('p', { class: 'found', role: 'status' });
   const search = h('input', {
     type: 'search',
     class: 'find',
     placeholder: t`Find: partition, disk, lease \u2026`,
-    'aria-label': t`Find scenarios by words`,
+    'aria-label': t`Search scenarios`,
   });
   const render = (): void => {
-    const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
-    const shown = links.filter(({ name, words: sentence }) =>
-      words.every((word) => `${name} ${sentence} ${translated(sentence)}`.toLowerCase().includes(word)),
+    const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
+    const shown = links.filter(({ name, description }) =>
+      terms.every((word) => `${name} ${description} ${translated(description)}`.toLowerCase().includes(word)),
     );
     replaceChildren(
       list,
-      ...shown.map(({ href, name, words: sentence }) =>
-        h('li', {}, h('a', { href }, name), h('span', {}, translated(sentence))),
+      ...shown.map(({ href, name, description }) =>
+        h('li', {}, h('a', { href }, name), h('span', {}, translated(description))),
       ),
     );
     found.textContent =
       shown.length === links.length
-        ? t`${links.length} stories`
-        : t`${shown.length} of ${links.length} stories`;
+        ? t`${links.length} scenarios`
+        : t`${shown.length} of ${links.length} scenarios`;
   };
   search.addEventListener('input', render);
   render();
@@ -256,7 +262,7 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
     h(
       'div',
       { class: 'catalogue-head' },
-      h('h2', { id: 'catalogue-title' }, t`Run a story now, in this page`),
+      h('h2', { id: 'catalogue-title' }, t`Run a scenario in your browser`),
       search,
     ),
     found,
@@ -264,14 +270,17 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   );
 }
 
-/** Never a stack. */
-function errorBox({ name, reason }: Mistake): HTMLElement {
+/** Shows an error message, without a stack trace. */
+function errorBox({ name, reason }: LoadFailure): HTMLElement {
   return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
 }
 
 // --- live runs
 
-/** An address that starts a live run. `scenario` is '' for an empty cluster; `traffic`: its clients put and get all the time. */
+/**
+ * Builds the URL that starts a live run. `scenario` is '' for an empty cluster. With `traffic`, its clients
+ * put and get continuously.
+ */
 export function liveAddress(choice: {
   readonly scenario: string;
   readonly traffic: boolean;
@@ -279,23 +288,25 @@ export function liveAddress(choice: {
   readonly members: string;
   readonly clients: string;
 }): string {
-  const words = new URLSearchParams({ live: 'on' });
+  const params = new URLSearchParams({ live: 'on' });
   const { traffic, ...rest } = choice;
-  if (traffic) words.set('traffic', 'on');
-  for (const [name, value] of Object.entries(rest)) if (value !== '') words.set(name, value);
-  return `#${words.toString()}`;
+  if (traffic) params.set('traffic', 'on');
+  for (const [name, value] of Object.entries(rest)) if (value !== '') params.set(name, value);
+  return `#${params.toString()}`;
 }
 
-/** No scenario has such a name. */
+/** A sentinel option value that cannot be a scenario name. */
 const traffic = '+traffic';
 
-/** Starts a live run: an empty cluster of some size, or a scenario whose script goes on beside what the person does. */
+/**
+ * Renders the form that starts a live run, from an empty cluster or from a scenario with its nemesis running.
+ */
 export function startForm(scenarios: readonly CatalogueEntry[]): HTMLElement {
   const scenario = h(
     'select',
     { id: 'live-scenario' },
     h('option', { value: '' }, t`nothing but what I do`),
-    h('option', { value: traffic }, t`nothing, while its clients put and get`),
+    h('option', { value: traffic }, t`only my own faults, with client traffic`),
     ...scenarios.map(({ name }) => h('option', { value: name }, name)),
   );
   const number = (id: string, low: number, high: number): HTMLInputElement =>
@@ -317,7 +328,7 @@ export function startForm(scenarios: readonly CatalogueEntry[]): HTMLElement {
   const form = h(
     'form',
     { class: 'live-form', 'aria-labelledby': 'live-title' },
-    h('h2', { id: 'live-title' }, t`Or start a cluster, and do to it what you like`),
+    h('h2', { id: 'live-title' }, t`Or start a cluster and inject your own faults`),
     h(
       'div',
       { class: 'live-fields' },

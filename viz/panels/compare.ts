@@ -1,13 +1,13 @@
-/** A second run below the first, on the same time, and the first event in which they differ. */
+/** Compares two runs on one time axis, and finds the first event at which they differ. */
 import { arityOfKind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { attachPointer, type Tooltip } from '../drawing/pointer.ts';
 import { Session } from '../drawing/session.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { Timeline } from '../drawing/timeline.ts';
-import { eventSentence } from '../model/event_words.ts';
+import { describeTraceEvent } from '../model/describe_event.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { fetchTrace } from '../model/run_source.ts';
@@ -15,15 +15,15 @@ import { reasonOf, t } from '../model/text.ts';
 import type { ColumnTrace } from '../model/trace.ts';
 import { Inspector } from './inspector.ts';
 
-/** Where the parts of a comparison go. */
+/** The containers for the parts of a comparison. */
 interface ComparePlaces {
-  /** Before the lanes. */
+  /** Above the lanes. */
   readonly top: HTMLElement;
   readonly lanes: HTMLElement;
   readonly side: HTMLElement;
 }
 
-/** Opens a second run from a file or a link's `cmp`, and puts it away again. */
+/** Opens and closes a second run, from a file or from the URL's `cmp` parameter. */
 export class CompareControl {
   private readonly session: Session;
   private readonly theme: Theme;
@@ -52,7 +52,7 @@ export class CompareControl {
     });
   }
 
-  /** Asks for a file, or stops comparing. */
+  /** Opens the file picker, or closes the current comparison. */
   toggle(): void {
     if (this.shown === null) this.picker.click();
     else this.close();
@@ -62,7 +62,7 @@ export class CompareControl {
     return this.shown !== null;
   }
 
-  /** Compares with a run that is loaded already; returns what looks at it. `name`: what tells it from this one. */
+  /** Compares with a loaded run and returns its session. `name` labels that run. */
   with(model: RunModel, name?: string): Session {
     this.close();
     const comparison = compareRuns(this.session, model, this.theme, this.tooltip, () => this.close(), name);
@@ -111,18 +111,18 @@ export class CompareControl {
 }
 
 interface Comparison {
-  /** What differs first, in words, with the way to it. */
+  /** Describes the first difference, with a button that jumps to it. */
   readonly banner: HTMLElement;
-  /** The other run's lanes, on the same stretch of time. */
+  /** The second run's timeline. */
   readonly lanes: HTMLElement;
   readonly inspector: HTMLElement;
-  /** What looks at the other run. */
+  /** The second run's session. */
   readonly session: Session;
 }
 
 const aroundNs = 60_000_000;
 
-/** A second run under the first: equal lanes, one window, and the first event in which they differ. */
+/** Builds the second run's timeline and inspector, and jumps to the first difference. */
 function compareRuns(
   session: Session,
   other: RunModel,
@@ -134,7 +134,7 @@ function compareRuns(
   const second = new Session(other);
   const timeline = new Timeline(second, theme);
   attachPointer(timeline, second, tooltip);
-  tie(session, second);
+  synchronize(session, second);
   const go = (event: number): void => {
     second.reveal(event);
     second.select(event);
@@ -154,8 +154,8 @@ function compareRuns(
     { class: 'difference', 'aria-label': t`Comparison` },
     h(
       'div',
-      { class: 'difference-text', tabindex: 0, role: 'group', 'aria-label': t`Where the two part` },
-      ...differenceWords(session.model, other, at),
+      { class: 'difference-text', tabindex: 0, role: 'group', 'aria-label': t`Where the runs diverge` },
+      ...describeDifference(session.model, other, at),
     ),
     h('button', { type: 'button', class: 'plain', onclick: show }, t`Show the first difference`),
     h(
@@ -170,8 +170,11 @@ function compareRuns(
   return { banner, lanes, inspector: inspector.element, session: second };
 }
 
-/** One window, one cursor and one playhead for both; a run that is shorter shows as much of it as it has. */
-function tie(a: Session, b: Session): void {
+/**
+ * Synchronizes the window, cursor and playhead of two sessions. The shorter run clamps the window to its
+ * length.
+ */
+function synchronize(a: Session, b: Session): void {
   let busy = false;
   const follow = (from: Session, to: Session): void =>
     from.onChange((change) => {
@@ -186,18 +189,18 @@ function tie(a: Session, b: Session): void {
   follow(b, a);
 }
 
-function differenceWords(a: RunModel, b: RunModel, at: number): Child[] {
+function describeDifference(a: RunModel, b: RunModel, at: number): Child[] {
   if (at === a.trace.length && at === b.trace.length)
     return [
       h('p', {}, h('strong', {}, t`The two runs are equal, `), t`all ${at.toLocaleString('en-US')} events.`),
     ];
-  const sentence = (model: RunModel, event: number): string =>
+  const describe = (model: RunModel, event: number): string =>
     event < 0 || event >= model.trace.length
       ? t`nothing more`
-      : `${momentText(model.trace.timesNs[event] as number)}: ${eventSentence(model, event)}`;
+      : `${formatVirtualTime(model.trace.timesNs[event] as number)}: ${describeTraceEvent(model, event)}`;
   const lanes = laneDifferences(a.trace, b.trace, a.info.lanes).map(({ lane, a: mine, b: theirs }) => {
     const [model, event] = mine >= 0 ? [a, mine] : [b, theirs];
-    return t`${lane.name} from ${momentText(model.trace.timesNs[event] as number)}`;
+    return t`${lane.name} from ${formatVirtualTime(model.trace.timesNs[event] as number)}`;
   });
   return [
     h('p', {}, h('strong', {}, t`Equal up to event ${at.toLocaleString('en-US')}. `), t`Then`),
@@ -205,19 +208,21 @@ function differenceWords(a: RunModel, b: RunModel, at: number): Child[] {
       'dl',
       { class: 'facts' },
       h('dt', {}, t`this run`),
-      h('dd', {}, sentence(a, at)),
+      h('dd', {}, describe(a, at)),
       h('dt', {}, t`the other`),
-      h('dd', {}, sentence(b, at)),
+      h('dd', {}, describe(b, at)),
       h('dt', {}, t`by lane`),
       h('dd', {}, lanes.join(', ')),
     ),
   ];
 }
 
-/** By kind and position: whether the argument is the number of a text, which says nothing in another trace. */
+/**
+ * By kind and position, whether an argument is a string table index. Those are not comparable across traces.
+ */
 const isText = kindSchemas.map((kind) => kind.args.map((name: string) => textArguments.has(name)));
 
-/** Whether two events say the same: kind, lane, moment and arguments, texts by what they say. */
+/** Whether two events have the same kind, lane, time and arguments. Strings are compared by content. */
 function sameEvent(a: ColumnTrace, i: number, b: ColumnTrace, j: number): boolean {
   const kind = a.kinds[i] as number;
   if (kind !== b.kinds[j] || a.lanes[i] !== b.lanes[j] || a.timesNs[i] !== b.timesNs[j]) return false;
@@ -231,21 +236,24 @@ function sameEvent(a: ColumnTrace, i: number, b: ColumnTrace, j: number): boolea
   return true;
 }
 
-/** Index of the first event in which two runs differ; the shorter one's length if that is all of it. */
+/**
+ * Returns the index of the first differing event, or the shorter trace's length if it is a prefix of the
+ * other.
+ */
 export function firstDifference(a: ColumnTrace, b: ColumnTrace): number {
   const end = Math.min(a.length, b.length);
   for (let i = 0; i < end; i++) if (a.causes[i] !== b.causes[i] || !sameEvent(a, i, b, i)) return i;
   return end;
 }
 
-/** Where one lane's events begin to differ; -1 for an event that its run has not. */
+/** The first differing event of a lane in each run, or -1 if that run has no more events on the lane. */
 interface LaneDifference {
   readonly lane: Lane;
   readonly a: number;
   readonly b: number;
 }
 
-/** Lanes of the first run whose events are not those of the same lane in the second, in the order of the lanes. */
+/** Returns the lanes whose events differ between the two runs, in lane order. */
 export function laneDifferences(
   a: ColumnTrace,
   b: ColumnTrace,

@@ -1,29 +1,29 @@
 /**
- * Everything about the selected event, a section for each question: what is it, what caused it, what came of it, how far do its consequences
- * reach, and how were its member, the disk, the network and the clocks at that moment.
+ * The inspector's view of the selected event: its arguments, causes, effects and causal cone, and the state
+ * of its member, the disk, the network and the clocks.
  */
-import { durationText } from '../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { Kind, kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { countCone } from '../model/cone.ts';
 import { diskStateAt, type Durability, type FileState, type LogEntry, raftLogAt } from '../model/disk.ts';
-import { argumentRows, callSentence, eventSentence, laneName } from '../model/event_words.ts';
-import { clockAt, isTrue } from '../model/faults.ts';
+import { argumentRows, describeRequestAndResult, describeTraceEvent, laneName } from '../model/describe_event.ts';
+import { clockAt, isAccurate } from '../model/faults.ts';
 import { memberStateAt } from '../model/members.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
-import { countWords, later, plainName, t, translated, translatedMessage } from '../model/text.ts';
+import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { facts, jump, section } from './parts.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 
 const effectsMax = 24;
 const siblingsMax = 8;
 
-/** All that the trace says about the selected event, what caused it and what it caused. */
+/** Renders all sections for the selected event. */
 export function eventPanel(
   session: Session,
   go: (event: number) => void,
@@ -33,11 +33,11 @@ export function eventPanel(
   const { trace } = model;
   const operation = operationOf(session, event);
   const noted = noteLane(trace, model.info.lanes, event);
-  // Why it is illegal stands below.
-  const sentence =
+  // Omit the violation here, because the operation section shows it.
+  const description =
     operation !== undefined && session.selectedOperation >= 0
-      ? callSentence(model, operation)
-      : eventSentence(model, event);
+      ? describeRequestAndResult(model, operation)
+      : describeTraceEvent(model, event);
   const name = translated(plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event'));
   const head = h(
     'section',
@@ -46,7 +46,7 @@ export function eventPanel(
       'div',
       { class: 'head-line' },
       h('span', { class: 'kind' }, name),
-      h('span', { class: 'quiet' }, t`event ${countWords(event)}`),
+      h('span', { class: 'quiet' }, t`event ${formatCount(event)}`),
       h(
         'button',
         {
@@ -58,11 +58,11 @@ export function eventPanel(
         '\u00d7',
       ),
     ),
-    h('p', { class: 'sentence' }, sentence),
+    h('p', { class: 'event-description' }, description),
     h(
       'p',
       { class: 'quiet' },
-      t`at ${momentText(trace.timesNs[event] as number)} on ${laneName(model, noted < 0 ? (trace.lanes[event] as number) : noted)}`,
+      t`at ${formatVirtualTime(trace.timesNs[event] as number)} on ${laneName(model, noted < 0 ? (trace.lanes[event] as number) : noted)}`,
     ),
   );
   const rows = argumentRows(model, event);
@@ -94,12 +94,12 @@ function operationOf(session: Session, event: number): Operation | undefined {
   return carries ? operations.byId(trace.arg(event, 1)) : undefined;
 }
 
-const statusWords = [later('ok'), later('failed'), later('unknown')];
+const statusLabels = [translatable('ok'), translatable('failed'), translatable('unknown')];
 
 function operationSection(session: Session, operation: Operation): HTMLElement {
   const place =
     operation.order > 0
-      ? t`number ${operation.order} of ${operation.orderOf} on ${operation.key}, at ${momentText(Math.round(operation.placeNs))}`
+      ? t`number ${operation.order} of ${operation.orderOf} on ${operation.key}, at ${formatVirtualTime(Math.round(operation.placeNs))}`
       : t`none`;
   return section(
     t`Operation`,
@@ -108,13 +108,13 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
       : h('p', { class: 'illegal' }, t`\u2717 Illegal: ${translatedMessage(operation.illegal)}`),
     facts([
       [t`client`, laneName(session.model, operation.lane)],
-      [t`call`, operation.words],
+      [t`call`, operation.label],
       [
         t`status`,
-        operation.returnEvent < 0 ? t`never returned` : translated(statusWords[operation.status] ?? ''),
+        operation.returnEvent < 0 ? t`never returned` : translated(statusLabels[operation.status] ?? ''),
       ],
       [t`result`, operation.result === '' ? t`none` : translated(operation.result)],
-      [t`took`, durationText(operation.endNs - operation.startNs)],
+      [t`took`, formatShortDuration(operation.endNs - operation.startNs)],
       [t`place`, place],
     ]),
   );
@@ -125,8 +125,8 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
   const { trace, effects } = model;
   const link = (to: number): HTMLElement =>
     jump(
-      eventSentence(model, to),
-      `+${durationText((trace.timesNs[to] as number) - (trace.timesNs[event] as number))}`.replace(
+      describeTraceEvent(model, to),
+      `+${formatShortDuration((trace.timesNs[to] as number) - (trace.timesNs[event] as number))}`.replace(
         '+-',
         '\u2212',
       ),
@@ -136,7 +136,7 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
   const other = otherEnd(trace, model.messages, effects, event);
   const caused = [...effects.of(event)];
   const more = caused.length - effectsMax;
-  // One input makes a member do several things; the trace gives them all the input as their cause.
+  // One input can make a member do several things, and all of them have that input as their cause.
   const siblings = (cause < 0 ? [] : [...effects.of(cause)])
     .filter((effect) => effect !== event && trace.kinds[effect] !== Kind.log)
     .slice(0, siblingsMax);
@@ -169,11 +169,11 @@ function memberSection(session: Session, event: number, go: (event: number) => v
     event,
   );
   const hasRoles = machine.kind === 'member';
-  const whileUp = hasRoles ? plainName(roleNames[role?.role ?? 0] ?? '') : later('running');
+  const whileUp = hasRoles ? plainName(roleNames[role?.role ?? 0] ?? '') : translatable('running');
   const rows: [string, string][] = [
     [
       hasRoles ? t`role` : t`state`,
-      translated(gap?.kind ?? (role === undefined ? later('not started') : whileUp)),
+      translated(gap?.kind ?? (role === undefined ? translatable('not started') : whileUp)),
     ],
   ];
   if (hasRoles)
@@ -192,30 +192,30 @@ function memberSection(session: Session, event: number, go: (event: number) => v
 
 const eventsMax = 40;
 
-/** What members did for an operation, in order. */
+/** Lists the steps that members performed for an operation, in order. */
 function pathSection(session: Session, operation: Operation, go: (event: number) => void): HTMLElement {
   const { model } = session;
   const { events } = session.path ?? operationPath(model, operation);
   const rows = events.slice(0, eventsMax).map((one) => {
     const tookNs = (model.trace.timesNs[one.event] as number) - operation.startNs;
-    return jump(stepWords(session, one), `+${durationText(tookNs)}`, () => go(one.event));
+    return jump(describeStep(session, one), `+${formatShortDuration(tookNs)}`, () => go(one.event));
   });
   const more = events.length - rows.length;
   return section(
-    t`Its way through the cluster`,
+    t`Path through the cluster`,
     ...(rows.length === 0 ? [h('p', { class: 'quiet' }, t`its request reached no member`)] : rows),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
   );
 }
 
-function stepWords({ model }: Session, { event, step }: PathEvent): string {
+function describeStep({ model }: Session, { event, step }: PathEvent): string {
   const { trace } = model;
   const name = laneName(model, trace.lanes[event] as number);
   switch (step) {
     case 'request':
       return t`${name} gets the request`;
     case 'proposal':
-      return t`${name} passes the proposal on to ${laneName(model, trace.arg(event, 0))}`;
+      return t`${name} forwards the proposal to ${laneName(model, trace.arg(event, 0))}`;
     case 'read index':
       return t`${name}: ReadIndex, to ${laneName(model, trace.arg(event, 0))}`;
     case 'append':
@@ -226,8 +226,8 @@ function stepWords({ model }: Session, { event, step }: PathEvent): string {
       return t`${name} knows index ${trace.arg(event, 0)} committed`;
     case 'apply':
       return t`${name} has applied index ${trace.arg(event, 0)}, revision ${trace.arg(event, 1)}`;
-    case 'answer':
-      return t`${name} answers`;
+    case 'response':
+      return t`${name} responds`;
     default:
       return name;
   }
@@ -238,13 +238,13 @@ function entryRange(first: number, count: number): string {
 }
 
 const depths = [
-  { hops: Infinity, words: later('all'), label: later('All that it follows from and leads to') },
-  { hops: 1, words: '1', label: later('Up to 1 message away') },
-  { hops: 2, words: '2', label: later('Up to 2 messages away') },
-  { hops: 4, words: '4', label: later('Up to 4 messages away') },
+  { hops: Infinity, text: translatable('all'), label: translatable('All causes and effects') },
+  { hops: 1, text: '1', label: translatable('Up to 1 message away') },
+  { hops: 2, text: '2', label: translatable('Up to 2 messages away') },
+  { hops: 4, text: '4', label: translatable('Up to 4 messages away') },
 ] as const;
 
-/** How far the cone goes, and what it holds; a button to show it as long as it is not. */
+/** Shows the causal cone's depth and size, or a button that turns the cone on. */
 function coneSection(session: Session): HTMLElement {
   const { cone: shown, model } = session;
   const key = h('kbd', {}, 'C');
@@ -254,7 +254,7 @@ function coneSection(session: Session): HTMLElement {
       h(
         'button',
         { type: 'button', class: 'plain wide', onclick: () => session.showCone(Infinity) },
-        t`Dim all that it neither follows from nor leads to `,
+        t`Dim causally unrelated events `,
         key,
       ),
     );
@@ -267,7 +267,7 @@ function coneSection(session: Session): HTMLElement {
       'div',
       { class: 'choices', role: 'group', 'aria-label': t`How many messages away the cone ends` },
       h('span', { class: 'quiet' }, t`messages away`),
-      ...depths.map(({ hops, words, label }) =>
+      ...depths.map(({ hops, text, label }) =>
         h(
           'button',
           {
@@ -277,7 +277,7 @@ function coneSection(session: Session): HTMLElement {
             'aria-pressed': String(hops === cone.hopsMax),
             onclick: () => session.showCone(hops),
           },
-          translated(words),
+          translated(text),
         ),
       ),
     ),
@@ -288,7 +288,7 @@ function coneSection(session: Session): HTMLElement {
     h(
       'p',
       { class: 'quiet' },
-      t`A member\u2019s new life follows from the last write that was on its disk, not from what it only remembered.`,
+      t`After a crash, a member\u2019s events follow from its last durable write, not from what it had in memory.`,
     ),
     h(
       'button',
@@ -304,22 +304,25 @@ function eventsOn(events: number, lanes: number): string {
   return t`${events} events on ${lanes} lanes`;
 }
 
-/** What the live region says when the cone is shown or not any more. */
-export function coneWords({ cone, model }: Session): string {
+/** Returns the screen reader announcement for showing or hiding the cone. */
+export function describeCone({ cone, model }: Session): string {
   if (cone === null) return t`Every event is shown again`;
   const { past, future } = countCone(model.trace, cone.order, cone.cone);
-  return t`The causal cone: it follows from ${countWords(past)} events and leads to ${countWords(future)}`;
+  return t`The causal cone: it follows from ${formatCount(past)} events and leads to ${formatCount(future)}`;
 }
 
-const durabilityWords: Readonly<Record<Durability, string>> = {
-  durable: later('durable'),
-  syncing: later('sync under way'),
-  cached: later('page cache only'),
+const durabilityLabels: Readonly<Record<Durability, string>> = {
+  durable: translatable('durable'),
+  syncing: translatable('sync under way'),
+  cached: translatable('page cache only'),
 };
 
 const restMs = 80;
 
-/** Log and disk of a member: replayed from the run's beginning, so only for an event that one stays at. */
+/**
+ * Shows a member's log and disk. They need a replay from the start, so this waits until the selection stops
+ * changing.
+ */
 function storageSections(
   session: Session,
   lane: number,
@@ -336,7 +339,9 @@ function storageSections(
   return place;
 }
 
-/** The end of a member's log, with where each entry is: solid on the platter, hatched in the page cache. */
+/**
+ * Shows the tail of a member's log. Durable entries are solid, and those only in the page cache are hatched.
+ */
 function logSection(session: Session, lane: number, event: number, go: (event: number) => void): HTMLElement {
   const entries = raftLogAt(session.model, lane, event);
   if (entries.length === 0)
@@ -357,14 +362,14 @@ function logSection(session: Session, lane: number, event: number, go: (event: n
 
 function cell(entry: LogEntry, go: (event: number) => void): HTMLElement {
   const progress = entry.applied ? t`applied` : entry.committed ? t`committed` : t`not committed`;
-  const words = t`entry ${entry.index}, term ${entry.term}: ${translated(durabilityWords[entry.durability])}, ${progress}`;
+  const text = t`entry ${entry.index}, term ${entry.term}: ${translated(durabilityLabels[entry.durability])}, ${progress}`;
   return h(
     'button',
     {
       type: 'button',
       class: `log-cell ${entry.durability} ${entry.committed ? 'committed' : ''}`,
-      title: words,
-      'aria-label': words,
+      title: text,
+      'aria-label': text,
       onclick: () => go(entry.event),
     },
     h('span', {}, String(entry.index % 1000)),
@@ -374,7 +379,7 @@ function cell(entry: LogEntry, go: (event: number) => void): HTMLElement {
 const bytesText = (bytes: number): string =>
   bytes >= 10_000 ? `${(bytes / 1000).toFixed(0)} kB` : `${bytes.toLocaleString('en-US')} B`;
 
-/** The member's files: how much of each is only in the page cache, and so what a crash now would lose. */
+/** Lists the member's files, with the unsynced bytes that a crash could lose. */
 function diskSection(session: Session, lane: number, event: number): HTMLElement {
   const { files, lyingSyncs, looseNames } = diskStateAt(session.model, lane, event);
   const lost = files.filter((file) => file.cachedBytes > 0);
@@ -382,7 +387,7 @@ function diskSection(session: Session, lane: number, event: number): HTMLElement
   const verdict =
     sum === 0 && looseNames.length === 0
       ? t`A crash now would lose nothing that was written.`
-      : t`A crash now could lose ${bytesText(sum)} in ${lost.length} files${looseNames.length === 0 ? '' : t` and ${looseNames.length} changes of names`}.`;
+      : t`A crash now could lose ${bytesText(sum)} in ${lost.length} files${looseNames.length === 0 ? '' : t` and ${looseNames.length} renames or removals`}.`;
   return section(
     t`Disk`,
     h('p', { class: sum > 0 ? 'at-risk' : '' }, verdict),
@@ -391,7 +396,7 @@ function diskSection(session: Session, lane: number, event: number): HTMLElement
       : h(
           'p',
           { class: 'illegal' },
-          t`${lyingSyncs} syncs said done and were not: more than shown may be lost.`,
+          t`${lyingSyncs} syncs falsely reported success: more than shown may be lost.`,
         ),
     files.length === 0
       ? h('p', { class: 'quiet' }, t`no files`)
@@ -407,7 +412,7 @@ function fileRow(file: FileState): HTMLElement {
       ? t`durable`
       : t`${bytesText(cachedBytes)} in the page cache${syncingBytes > 0 ? t`, sync under way` : ''}`;
   const bar = h('span', { class: 'file-bar', 'aria-hidden': 'true' }, h('span', { class: 'file-cached' }));
-  // A sliver is shown even of little: it is what a crash would take.
+  // Use a minimum width, so that even a few unsynced bytes are visible.
   (bar.firstChild as HTMLElement).style.width = cachedBytes === 0 ? '0' : `${Math.max(8, share * 100)}%`;
   return h(
     'li',
@@ -419,7 +424,7 @@ function fileRow(file: FileState): HTMLElement {
   );
 }
 
-/** A log segment's name is mostly zeros. */
+/** Abbreviates the runs of zeros in WAL segment names. */
 function shortName(path: string): string {
   return path.replace(/^member\//, '').replaceAll(/0{6,}/g, '0\u2026');
 }
@@ -427,7 +432,7 @@ function shortName(path: string): string {
 const perLinkMax = 4;
 const linksMax = 24;
 
-/** The network at the selected event: what is cut, and what is under way on each link. */
+/** Shows the partitions and the messages in flight at the selected event. */
 function linksSection(session: Session, event: number, go: (event: number) => void): HTMLElement {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;
@@ -436,7 +441,7 @@ function linksSection(session: Session, event: number, go: (event: number) => vo
   const sum = links.reduce((total, { rows }) => total + rows.length, 0);
   return section(
     t`Network`,
-    ...cuts.map(({ words }) => h('p', { class: 'at-risk' }, translated(words))),
+    ...cuts.map(({ label }) => h('p', { class: 'at-risk' }, translated(label))),
     sum === 0
       ? h('p', { class: 'quiet' }, t`nothing in flight`)
       : h('p', {}, t`${sum} in flight on ${links.length} links`),
@@ -455,8 +460,8 @@ function linkRows(
   const shown = rows.slice(0, perLinkMax).map((row) => {
     const age = atNs - (messages.sentNs[row] as number);
     const lost = messages.outcomes[row] === Outcome.dropped ? t`, will be lost` : '';
-    const words = `${messageChip(trace, messages, row)}${lost}`;
-    return jump(words, `\u2212${durationText(age)}`, () => go(messages.sendEvents[row] as number));
+    const text = `${messageChip(trace, messages, row)}${lost}`;
+    return jump(text, `\u2212${formatShortDuration(age)}`, () => go(messages.sendEvents[row] as number));
   });
   const more = rows.length - shown.length;
   return [
@@ -466,26 +471,26 @@ function linkRows(
   ];
 }
 
-/** Clocks that a fault has touched; null if all show the world's time. */
+/** Lists the skewed clocks. Returns null if there are none. */
 function clocksSection(session: Session, event: number): HTMLElement | null {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;
   const rows = model.machines.flatMap((lane, i) => {
     const clock = clockAt(model.info.faultSchedule, i + 1, atNs);
-    return isTrue(clock) ? [] : [[lane.name, clockWords(clock)] as const];
+    return isAccurate(clock) ? [] : [[lane.name, describeClock(clock)] as const];
   });
-  return rows.length === 0 ? null : section(t`Clocks that are wrong`, facts(rows));
+  return rows.length === 0 ? null : section(t`Clock skew`, facts(rows));
 }
 
-function clockWords({ offsetNs, driftPpm, frozen, steppedNs }: ReturnType<typeof clockAt>): string {
+function describeClock({ offsetNs, driftPpm, frozen, steppedNs }: ReturnType<typeof clockAt>): string {
   const parts: string[] = [];
   const [offset, ppm, step] = [
-    durationText(Math.abs(offsetNs)),
+    formatShortDuration(Math.abs(offsetNs)),
     Math.abs(driftPpm),
-    durationText(Math.abs(steppedNs)),
+    formatShortDuration(Math.abs(steppedNs)),
   ];
   if (offsetNs !== 0) parts.push(offsetNs > 0 ? t`${offset} ahead` : t`${offset} behind`);
-  if (frozen) parts.push(t`stands still`);
+  if (frozen) parts.push(t`frozen`);
   else if (driftPpm !== 0) parts.push(driftPpm > 0 ? t`${ppm} ppm too fast` : t`${ppm} ppm too slow`);
   if (steppedNs !== 0)
     parts.push(steppedNs > 0 ? t`time of day set forward by ${step}` : t`time of day set back by ${step}`);

@@ -1,15 +1,18 @@
-/** Every event as a row of a table, which is also the text alternative of the picture. Only the rows in sight exist. */
+/** A virtualized table of events, which is also the timeline's text alternative. */
 import { kindSchemas } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { argumentRows, eventSentence, laneName } from '../model/event_words.ts';
+import { argumentRows, describeTraceEvent, laneName } from '../model/describe_event.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { plainName, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 const rowHeight = 24;
-/** Browsers forget about heights above some tens of millions of pixels; above this, a pixel of scrolling is more than one. */
+/**
+ * Browsers limit element heights to tens of millions of pixels. Above this height, the scroll position is
+ * scaled.
+ */
 const heightMax = 8_000_000;
 
 export class EventTable {
@@ -51,7 +54,7 @@ export class EventTable {
         { class: 'table-bar' },
         this.lane,
         this.kind,
-        h('label', { for: 'only-hits' }, this.onlyHits, t`only what the search found`),
+        h('label', { for: 'only-hits' }, this.onlyHits, t`only search hits`),
         this.count,
         h(
           'button',
@@ -96,7 +99,7 @@ export class EventTable {
     });
   }
 
-  /** Shows it, or hides it, as the session says. */
+  /** Shows or hides the table to match the session. */
   toggle(): void {
     this.element.hidden = !this.session.tableShown;
     if (this.element.hidden) return;
@@ -106,19 +109,19 @@ export class EventTable {
     this.scroller.focus({ preventScroll: true });
   }
 
-  /** The kinds that the run has. Looked for when the table is first shown: a long run takes a while. */
+  /** Fills the kind filter. This scans the whole trace, so it waits until the table is first shown. */
   private offerKinds(): void {
     const { model, live } = this.session;
     const present = new Uint8Array(kindSchemas.length);
     for (const kind of model.trace.kinds) present[kind] = 1;
-    // Of a live run anything may still come.
+    // A live run may still produce any kind of event.
     if (live) present.fill(1);
     kindSchemas.forEach(({ name }, kind) => {
       if (present[kind] === 1) this.kind.append(h('option', { value: kind }, translated(plainName(name))));
     });
   }
 
-  /** Filters anew and stays where it was in time. */
+  /** Reapplies the filters and keeps the selected event in view. */
   private refill(): void {
     this.stale = false;
     if (!this.session.tableShown) {
@@ -132,7 +135,7 @@ export class EventTable {
     });
     const columns = tableColumns(Number(this.kind.value));
     this.scroller.style.setProperty('--columns', gridOf(columns));
-    this.scroller.classList.toggle('in-words', columns.includes('what happened'));
+    this.scroller.classList.toggle('has-descriptions', columns.includes('what happened'));
     replaceChildren(this.head, ...columns.map((name) => h('span', { role: 'columnheader' }, name)));
     this.scroller.setAttribute('aria-rowcount', String(this.events.length + 1));
     this.count.textContent = t`${this.events.length} events`;
@@ -141,7 +144,7 @@ export class EventTable {
     this.render();
   }
 
-  /** Rows that fit into the visible part under the head. */
+  /** The number of rows that fit below the header. */
   private get visibleRows(): number {
     return Math.max(1, Math.floor((this.scroller.clientHeight - rowHeight) / rowHeight));
   }
@@ -176,7 +179,7 @@ export class EventTable {
     const kind = Number(this.kind.value);
     const first = this.firstRow;
     const last = Math.min(events.length, first + this.visibleRows + 1);
-    // The last event up to the moment that is pointed at in the timeline.
+    // The row of the last event at or before the timeline's cursor.
     const cursor = cursorNs < 0 ? -1 : this.rowAt(cursorNs);
     const rows: HTMLElement[] = [];
     for (let row = first; row < last; row++) {
@@ -243,7 +246,7 @@ function select(name: string, choices: readonly (readonly [string, string])[]): 
   return h(
     'select',
     { 'aria-label': name },
-    ...choices.map(([value, words]) => h('option', { value }, words)),
+    ...choices.map(([value, label]) => h('option', { value }, label)),
   );
 }
 
@@ -259,7 +262,7 @@ function gridOf(columns: readonly string[]): string {
   return columns.map((name) => widths[name] ?? 'minmax(56px, 110px)').join(' ');
 }
 
-/** What the table is narrowed to; -1 for all. */
+/** The table's filters. A `lane` or `kind` of -1 matches all. */
 interface TableFilter {
   readonly lane: number;
   readonly kind: number;
@@ -282,7 +285,7 @@ export function tableEvents(model: RunModel, filter: TableFilter): Int32Array {
   return kept.slice(0, filled);
 }
 
-/** Names of the columns: one kind alone has a column for each of its arguments. */
+/** Returns the column names. When the table is filtered to one kind, each argument gets a column. */
 export function tableColumns(kind: number): readonly string[] {
   const schema = kindSchemas[kind];
   const args = schema === undefined ? [] : (schema.args as readonly string[]);
@@ -296,10 +299,10 @@ export function tableCells(model: RunModel, event: number, kind: number): readon
   const own = trace.kinds[event] as number;
   const head = [
     String(event),
-    momentText(trace.timesNs[event] as number),
+    formatVirtualTime(trace.timesNs[event] as number),
     laneName(model, trace.lanes[event] as number),
   ];
   if (tableColumns(kind).at(-1) === 'what happened')
-    return [...head, translated(plainName(kindSchemas[own]?.name ?? 'event')), eventSentence(model, event)];
+    return [...head, translated(plainName(kindSchemas[own]?.name ?? 'event')), describeTraceEvent(model, event)];
   return [...head, ...argumentRows(model, event).map(([, value]) => value)];
 }

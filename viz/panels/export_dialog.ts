@@ -1,4 +1,4 @@
-/** What can be saved: a picture, the run in several formats, and a page with the run in it that needs no network. */
+/** The export dialog: images, the trace in several formats, and a self-contained HTML file. */
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
@@ -8,14 +8,14 @@ import type { Timeline } from '../drawing/timeline.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { simulatorId } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
-import { turn } from '../model/load_protocol.ts';
+import { yieldToBrowser } from '../model/load_protocol.ts';
 import { type Picture, pngOf, viewSvg } from './svg_picture.ts';
 
-interface Choice {
+interface ExportFormat {
   readonly name: string;
-  readonly words: string;
+  readonly description: string;
   readonly ending: string;
-  /** Needs a run that has come to its end. */
+  /** Whether this export needs a finished run. */
   readonly whole: boolean;
   readonly make: () => Promise<Blob>;
 }
@@ -49,7 +49,7 @@ export class ExportDialog {
       element.close();
       return;
     }
-    status.textContent = session.live ? t`A live run can be saved as a whole when it has ended.` : '';
+    status.textContent = session.live ? t`Finish the live run to save its trace.` : '';
     for (const button of element.querySelectorAll<HTMLButtonElement>('button[data-whole]'))
       button.disabled = session.live;
     element.showModal();
@@ -61,47 +61,47 @@ export class ExportDialog {
     return viewSvg(this.session, frame);
   }
 
-  private choices(): readonly Choice[] {
+  private choices(): readonly ExportFormat[] {
     const { model } = this.session;
     return [
       {
         name: t`Picture, SVG`,
-        words: t`what the timeline shows, all lanes, as vectors`,
+        description: t`what the timeline shows, all lanes, as vectors`,
         ending: '.svg',
         whole: false,
         make: () => Promise.resolve(new Blob([this.picture().text], { type: 'image/svg+xml' })),
       },
       {
         name: t`Picture, PNG`,
-        words: t`the same in pixels, twice as fine as on the screen`,
+        description: t`the same as a bitmap, at twice the screen resolution`,
         ending: '.png',
         whole: false,
         make: () => pngOf(this.picture()),
       },
       {
         name: t`Trace`,
-        words: t`for this page and the command line`,
+        description: t`for the viewer and the command line`,
         ending: '.detcd',
         whole: true,
         make: () => traceBlob(model),
       },
       {
         name: t`JSON lines`,
-        words: t`every event with its arguments by name; can be opened here again`,
+        description: t`every event with its arguments by name; can be opened here again`,
         ending: '.jsonl.gz',
         whole: true,
         make: () => jsonLinesBlob(model),
       },
       {
         name: t`Chrome trace`,
-        words: t`for Perfetto (ui.perfetto.dev) and chrome://tracing`,
+        description: t`for Perfetto (ui.perfetto.dev) and chrome://tracing`,
         ending: '.json',
         whole: true,
         make: () => chromeBlob(model),
       },
       {
         name: t`Page`,
-        words: t`one HTML file with this run, to send and to open without a network`,
+        description: t`one HTML file with this run, to send and to open without a network`,
         ending: '.html',
         whole: true,
         make: async () => standalonePage(await traceBlob(model)),
@@ -109,15 +109,15 @@ export class ExportDialog {
     ];
   }
 
-  private item(choice: Choice): HTMLElement {
+  private item(choice: ExportFormat): HTMLElement {
     const button = h('button', { type: 'button', class: 'export-choice' });
     if (choice.whole) button.dataset['whole'] = '';
-    button.append(h('strong', {}, choice.name), h('span', {}, choice.words), h('code', {}, choice.ending));
+    button.append(h('strong', {}, choice.name), h('span', {}, choice.description), h('code', {}, choice.ending));
     button.addEventListener('click', () => void this.save(choice));
     return h('li', {}, button);
   }
 
-  private async save({ name, ending, make }: Choice): Promise<void> {
+  private async save({ name, ending, make }: ExportFormat): Promise<void> {
     const { status, session } = this;
     const file = fileName(session.model, ending);
     status.textContent = t`writing ${file}`;
@@ -137,15 +137,15 @@ function sizeText(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
 }
 
-/** "leader-isolated-seed-7.svg". */
+/** Returns a name such as "leader-isolated-seed-7.svg". */
 function fileName({ info }: RunModel, ending: string): string {
   const text = `${info.scenario}-seed-${info.seed}`.replaceAll(/[^\w.-]+/g, '-');
   return `${text}${ending}`;
 }
 
-/** The trace as the command line writes it, gzipped. */
+/** Returns the gzipped trace file, in the format that the CLI writes. */
 async function traceBlob(model: RunModel): Promise<Blob> {
-  await turn();
+  await yieldToBrowser();
   return gzipped([encodeRunFile(model)]);
 }
 
@@ -159,7 +159,7 @@ async function chromeBlob(model: RunModel): Promise<Blob> {
 
 const sliceMs = 20;
 
-/** The page paints and answers while a million events are written. */
+/** Collects the output in time slices, so that the viewer stays responsive during a large export. */
 async function gather(pieces: Iterable<string>): Promise<Blob[]> {
   const gathered: Blob[] = [];
   let texts: string[] = [];
@@ -169,7 +169,7 @@ async function gather(pieces: Iterable<string>): Promise<Blob[]> {
     if (performance.now() - since < sliceMs) continue;
     gathered.push(new Blob(texts));
     texts = [];
-    await turn();
+    await yieldToBrowser();
     since = performance.now();
   }
   return [...gathered, new Blob(texts)];
@@ -182,7 +182,10 @@ function gzipped(parts: readonly (Blob | Uint8Array)[]): Promise<Blob> {
 
 const traceId = 'detcd-trace';
 
-/** The page itself with a run in it: one file that opens from file:// and asks for nothing. Throws an Error whose message is for people. */
+/**
+ * Returns the viewer and a trace as one HTML file that works from file://. Throws an Error with a user-facing
+ * message.
+ */
 async function standalonePage(trace: Blob): Promise<Blob> {
   const { before, after } =
     document.getElementById(traceId) === null ? await fetchedTemplate() : ownTemplate();
@@ -196,8 +199,8 @@ const simulators = import.meta.glob<string>('../worker/run_worker.ts', {
 });
 
 /**
- * The whole page in one file, without a run but with the simulator: lessons and live runs work from a stick. It is put together when somebody asks,
- * so that the simulator is not published twice. Throws an Error whose message is for people.
+ * Returns the viewer and the simulator as one HTML file, so that lessons and live runs work offline. It is
+ * assembled on demand, to avoid publishing the simulator twice. Throws an Error with a user-facing message.
  */
 export async function pageWithSimulator(): Promise<Blob> {
   if (document.getElementById(simulatorId) !== null) return standalonePage(new Blob([]));
@@ -205,8 +208,9 @@ export async function pageWithSimulator(): Promise<Blob> {
     fetchedTemplate(),
     fetch(Object.values(simulators)[0] ?? ''),
   ]);
-  if (!code.ok) throw new Error(t`expected the simulator beside the page, found HTTP status ${code.status}`);
-  // `detcd view FILE` puts a person's own scenario before the simulator, as a file that would not be there.
+  if (!code.ok) throw new Error(t`could not fetch the simulator: HTTP status ${code.status}`);
+  // Remove the import of the user's scenario that `detcd view FILE` prepends. That file is not available
+  // offline.
   const alone = new Blob([(await code.text()).replace(/^import '[^']*';/, '')]);
   const next = `</script><script type="application/octet-stream" id="${simulatorId}">`;
   return new Blob([before, next, await base64(alone), after], { type: 'text/html' });
@@ -217,17 +221,17 @@ interface Template {
   readonly after: string;
 }
 
-/** The build writes it beside the page. */
+/** Fetches standalone.html, which the build writes next to index.html. */
 async function fetchedTemplate(): Promise<Template> {
   const response = await fetch(new URL('standalone.html', location.href)).catch(() => null);
   if (response === null || !response.ok)
     throw new Error(
-      t`expected the page\u2019s own standalone.html beside it, which \`npm run build\` writes`,
+      t`could not fetch standalone.html: run \`npm run build\` to create it`,
     );
   return split(await response.text());
 }
 
-/** A standalone page is its own template, once everything is gone that it has built. */
+/** Recovers the template from a running standalone viewer, by removing the DOM that it has built. */
 function ownTemplate(): Template {
   const root = document.documentElement.cloneNode(true) as HTMLElement;
   root.removeAttribute('data-theme');
@@ -238,14 +242,14 @@ function ownTemplate(): Template {
   return split(`<!doctype html>\n${root.outerHTML}\n`);
 }
 
-/** What stands in the place of the trace is left out, be it a trace or the word that holds the place. */
+/** Splits the HTML around the embedded trace or its placeholder, and drops that content. */
 function split(html: string): Template {
-  // The last one: the page's script, which comes before, holds these words as well.
+  // Use the last match, because the inlined script above contains the same string.
   const opening = `id="${traceId}">`;
   const at = html.lastIndexOf(opening);
   const start = at + opening.length;
   const end = html.indexOf('</script>', start);
-  if (at < 0 || end < 0) throw new Error(t`expected a place for the trace in the page, found none`);
+  if (at < 0 || end < 0) throw new Error(t`the HTML template has no placeholder for the trace`);
   return { before: html.slice(0, start), after: html.slice(end) };
 }
 

@@ -1,16 +1,17 @@
 /**
- * The panel beside the lanes. With nothing selected it tells of the run as a whole: promises, numbers, disks, goals, what was done; else of the
- * selected event (event_panel.ts) and, if asked, of a member's memory (inside_panel.ts).
+ * The inspector. With nothing selected, it summarizes the run: checks, statistics, disk damage, goals and
+ * faults. Otherwise it shows the selected event (event_panel.ts) and, on request, a member's state
+ * (inside_panel.ts).
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import { knobText, momentText } from '../../sim/base/moment_text.ts';
+import { formatKnobs, formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { manyEvents } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import {
-  countWords,
-  later,
+  formatCount,
+  translatable,
   plainName,
   t,
   translated,
@@ -24,7 +25,9 @@ import type { CheckResult } from '../../sim/trace/violation.ts';
 
 const beginsAfterMs = 300;
 
-/** The right-hand panel (a sheet at the bottom on small screens): the run as a whole, or the selected event. */
+/**
+ * The right-hand panel (a sheet at the bottom on small screens): the run as a whole, or the selected event.
+ */
 export class Inspector {
   readonly element: HTMLElement;
   private readonly body = h('div', { class: 'inspector-body' });
@@ -33,7 +36,7 @@ export class Inspector {
   private readonly inside: InsidePanel;
   private returnTo: Element | null = null;
 
-  /** `name` tells it from another one on the page. */
+  /** `name` is the accessible name, which distinguishes the two inspectors of a comparison. */
   constructor(session: Session, go: (event: number) => void, name = t`Inspector`) {
     this.session = session;
     this.go = go;
@@ -50,7 +53,7 @@ export class Inspector {
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
     this.render();
-    // Beside a long run's first picture it would make one long task of the page's first layout.
+    // For a large run, delay the inspector's layout so that it does not add to the first frame's long task.
     this.body.hidden = session.model.trace.length >= manyEvents;
     if (this.body.hidden) setTimeout(() => this.element.isConnected && this.begin(), beginsAfterMs);
     else this.begin();
@@ -60,7 +63,7 @@ export class Inspector {
     const { session } = this;
     this.body.hidden = false;
     if (session.model.info.verdict.violations.length === 0) return;
-    // Without it the violation's own sentence remains.
+    // If loading fails, the violation's own message is still shown.
     import('./why.ts').then(({ whyPanel }) => this.body.before(whyPanel(session))).catch(() => undefined);
   }
 
@@ -68,13 +71,13 @@ export class Inspector {
     this.inside.stop();
   }
 
-  /** Gives the keyboard to what is told of the selection. */
+  /** Moves the focus to the inspector. */
   enter(): void {
     this.returnTo = document.activeElement;
     this.element.focus();
   }
 
-  /** Gives the keyboard back to where it came from; false if it is elsewhere. */
+  /** Returns the focus to where it was. Returns false if the inspector does not have it. */
   leave(): boolean {
     if (!this.element.contains(document.activeElement)) return false;
     const { returnTo } = this;
@@ -84,7 +87,7 @@ export class Inspector {
     return true;
   }
 
-  /** The same event, told anew: what one reads, and where the keyboard is, stay where they are. */
+  /** Re-renders the same event, preserving the scroll position and focus. */
   private renderInPlace(): void {
     const top = this.body.scrollTop;
     const buttons = [...this.body.querySelectorAll('button')];
@@ -110,11 +113,11 @@ export class Inspector {
   }
 }
 
-/** What was promised and whether it held, what happened, and what the scenario set out to reach. */
+/** Renders the run summary: checks, statistics, goals and faults. */
 function runPanel(session: Session, go: (event: number) => void): HTMLElement[] {
   const { info, flags } = session.model;
   const { summary, verdict } = info;
-  // What broke is what one has come for.
+  // List violated checks first.
   const broken = (check: CheckResult): number => (check.status === 'violated' ? 0 : 1);
   const checks = verdict.checks.toSorted((a, b) => broken(a) - broken(b)).map(checkItem);
   const goals = info.sometimes.map(({ goal, reached }) =>
@@ -127,10 +130,10 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
   );
   const { trace } = session.model;
   const done = (event: number): boolean => trace.kinds[event] === Kind.fault;
-  const story = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
+  const listedFlags = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
   return [
     section(
-      t`Promises`,
+      t`Guarantees`,
       checks.length > 0
         ? h('ul', { class: 'checks' }, ...checks)
         : h('p', {}, session.live ? t`They are checked when the run is finished.` : t`None were checked.`),
@@ -140,18 +143,18 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
       facts([
         [
           t`operations`,
-          t`${countWords(summary.operations.ok)} ok, ${countWords(summary.operations.fail)} failed, ${countWords(summary.operations.unknown)} unknown`,
+          t`${formatCount(summary.operations.ok)} ok, ${formatCount(summary.operations.fail)} failed, ${formatCount(summary.operations.unknown)} unknown`,
         ],
         [
           t`messages`,
-          t`${countWords(summary.messages.sent)} sent, ${countWords(summary.messages.dropped)} lost`,
+          t`${formatCount(summary.messages.sent)} sent, ${formatCount(summary.messages.dropped)} lost`,
         ],
-        [t`elections`, countWords(summary.elections)],
-        [t`crashes`, countWords(summary.crashes)],
-        [t`revision`, countWords(summary.revision)],
-        [t`events`, countWords(session.model.trace.length)],
-        [t`bugs on`, info.options.bugs.length > 0 ? info.options.bugs.join(', ') : t`none`],
-        [t`own bounds`, knobText(info.options.knobs) || t`none`],
+        [t`elections`, formatCount(summary.elections)],
+        [t`crashes`, formatCount(summary.crashes)],
+        [t`revision`, formatCount(summary.revision)],
+        [t`events`, formatCount(session.model.trace.length)],
+        [t`injected bugs`, info.options.bugs.length > 0 ? info.options.bugs.join(', ') : t`none`],
+        [t`knobs`, formatKnobs(info.options.knobs) || t`none`],
         [t`digest`, h('code', {}, info.digest)],
         [t`build`, h('code', {}, info.build)],
       ]),
@@ -160,21 +163,21 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
     ...(goals.length > 0 ? [section(t`Goals of the scenario`, h('ul', { class: 'goals' }, ...goals))] : []),
     section(
       t`What was done`,
-      ...story.map((flag) =>
+      ...listedFlags.map((flag) =>
         jump(
-          translatedMessage(flag.description) || translated(flag.words),
-          momentText(Math.round(flag.atNs / 1e6) * 1e6),
+          translatedMessage(flag.description) || translated(flag.label),
+          formatVirtualTime(Math.round(flag.atNs / 1e6) * 1e6),
           () => go(flag.event),
         ),
       ),
-      story.length === 0
-        ? h('p', { class: 'quiet' }, session.live ? t`Nothing yet.` : t`Nothing: all went well by itself.`)
+      listedFlags.length === 0
+        ? h('p', { class: 'quiet' }, session.live ? t`Nothing yet.` : t`No faults were injected.`)
         : null,
     ),
   ];
 }
 
-const statusMarks = { passed: '\u2713', violated: '\u2717', unknown: '?', 'not guaranteed': '\u2013' } as const;
+const statusMarks = { passed: '\u2713', violated: '\u2717', unknown: '?', 'not guaranteed': '\u2013', 'not exercised': '\u25cb' } as const;
 
 function checkItem(check: CheckResult): HTMLElement {
   return h(
@@ -192,13 +195,13 @@ function checkItem(check: CheckResult): HTMLElement {
   );
 }
 
-const copyWords: Readonly<Record<DamagedMember['copy'], string>> = {
-  repaired: later('whole again'),
-  damaged: later('damaged, and the member notices'),
-  forgetful: later('may lack what it acknowledged'),
+const copyLabels: Readonly<Record<DamagedMember['copy'], string>> = {
+  repaired: translatable('whole again'),
+  damaged: translatable('damaged, and the member detects it'),
+  forgetful: translatable('may lack what it acknowledged'),
 };
 
-/** What disk faults did to the members' copies, and what broke that nobody promised on such disks. */
+/** Shows the damage from disk faults, and the violations that were expected because of it. */
 function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
   const { damage } = verdict;
   const sections: HTMLElement[] = [];
@@ -206,7 +209,7 @@ function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
     const lost =
       damage.safetyLostNs < 0
         ? t`never more than a minority of the copies was bad`
-        : t`from ${momentText(damage.safetyLostNs)} on so many copies may have forgotten that Raft promises nothing`;
+        : t`from ${formatVirtualTime(damage.safetyLostNs)} on, so many members may have lost data that Raft guarantees nothing`;
     sections.push(
       section(
         t`Disks`,
@@ -214,20 +217,20 @@ function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
         facts(
           damage.members.map(({ member, faults, copy }) => [
             lanes[member]?.name ?? '',
-            `${faults.map(plainName).join(', ')}: ${translated(copyWords[copy])}`,
+            `${faults.map(plainName).join(', ')}: ${translated(copyLabels[copy])}`,
           ]),
         ),
         damage.availabilityLost
-          ? h('p', { class: 'quiet' }, t`At some time too few members could go on to make a quorum.`)
+          ? h('p', { class: 'quiet' }, t`At some point too few members were available for a quorum.`)
           : null,
-        damage.expected.length === 0 ? null : h('h4', {}, t`broke, and was not promised`),
+        damage.expected.length === 0 ? null : h('h4', {}, t`violated, but not guaranteed`),
         ...damage.expected
           .slice(0, 12)
           .map(({ atNs, ...description }) =>
             h(
               'p',
               { class: 'expected' },
-              h('span', { class: 'quiet' }, `${momentText(atNs)} `),
+              h('span', { class: 'quiet' }, `${formatVirtualTime(atNs)} `),
               translatedMessage(description),
             ),
           ),
@@ -252,7 +255,9 @@ function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
 
 const width = { usual: 340, min: 240, max: 760, step: 24 };
 
-/** Between the lanes and the inspector: makes it wider or narrower, by pointer or by the arrow keys. A double click makes it as it was. */
+/**
+ * The handle that resizes the inspector, by dragging or with the arrow keys. A double click resets the width.
+ */
 export function splitter(): HTMLElement {
   const element = h('div', {
     class: 'splitter',

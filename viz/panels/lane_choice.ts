@@ -1,17 +1,17 @@
-/** The choice of what lies below the members. */
+/** The switch for what the lanes below the machines show. */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h } from '../drawing/dom.ts';
 import { lowerLaneNames, type LowerLanes, lowerLanes } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
-import { later, t, translated } from '../model/text.ts';
+import { translatable, t, translated } from '../model/text.ts';
 
-const words: Readonly<Record<LowerLanes, string>> = {
-  clients: later('by client'),
-  keys: later('by key'),
-  watches: later('watches'),
+const labels: Readonly<Record<LowerLanes, string>> = {
+  clients: translatable('by client'),
+  keys: translatable('by key'),
+  watches: translatable('watches'),
 };
 
-/** What a run has to show below the members; without a watch there are no watches. */
+/** Returns the available choices. "watches" is offered only if the run has a watch. */
 function choicesOf({ model }: Session): readonly LowerLanes[] {
   const watched = model.rare.get(-1)?.watched.refs.some((event) => model.trace.kinds[event] === Kind.watched);
   return lowerLaneNames.filter((name) => name !== 'watches' || watched === true);
@@ -22,24 +22,24 @@ export function nextLanes(session: Session): LowerLanes {
   return choices[(choices.indexOf(session.lowerLanes) + 1) % choices.length] ?? 'clients';
 }
 
-/** Chooses what is below the members: operations by client or by key, or what watches heard. */
+/** Renders the switch between operations by client, operations by key, and watches. */
 export function laneChoice(session: Session): HTMLElement {
   const buttons = choicesOf(session).map((name) =>
     h(
       'button',
       { type: 'button', class: 'plain', onclick: () => session.showLanes(name) },
-      translated(words[name]),
+      translated(labels[name]),
     ),
   );
-  const tell = (): void => {
+  const update = (): void => {
     choicesOf(session).forEach((name, i) => {
       buttons[i]?.setAttribute('aria-pressed', String(session.lowerLanes === name));
     });
   };
   session.onChange((change) => {
-    if (change === 'lanes') tell();
+    if (change === 'lanes') update();
   });
-  tell();
+  update();
   return h(
     'div',
     { class: 'lane-choice choices', role: 'group', 'aria-label': t`Lanes below the members (K)` },
@@ -48,8 +48,8 @@ export function laneChoice(session: Session): HTMLElement {
   );
 }
 
-/** What the live region says. */
-export function laneWords({ model, lowerLanes: shown }: Session): string {
+/** Returns the screen reader announcement for the current choice. */
+export function describeLanes({ model, lowerLanes: shown }: Session): string {
   const count = lowerLanes(model, shown).length;
   if (shown === 'watches') return t`${count} clients\u2019 watches: revision over time`;
   return shown === 'keys' ? t`Operations by key, on ${count} lanes` : t`Operations by client, ${count} lanes`;

@@ -1,4 +1,4 @@
-/** The strip below everything: the whole run at once. */
+/** The overview strip at the bottom of the viewer. */
 import { type BrushBehavior, brushX, type D3BrushEvent, scaleLinear, select } from 'd3';
 import { h, svg } from '../drawing/dom.ts';
 import { cross } from '../drawing/pen.ts';
@@ -8,7 +8,7 @@ import { Role } from '../model/members.ts';
 import type { RareSort } from '../model/rare.ts';
 import { t } from '../model/text.ts';
 import { addCounts, visitColumns } from '../model/trace.ts';
-import { turn } from '../model/load_protocol.ts';
+import { yieldToBrowser } from '../model/load_protocol.ts';
 
 const overviewHeight = 74;
 
@@ -23,7 +23,9 @@ const marks: readonly { readonly sort: RareSort; readonly y: number }[] = [
   { sort: 'violation', y: 65 },
 ];
 
-/** The whole run in one strip: density, who led, and every rare event; its brush is the timeline's window. */
+/**
+ * Shows message density, leaders and rare events for the whole run. Its brush controls the timeline's window.
+ */
 export class Overview {
   readonly element: HTMLElement;
   private readonly canvas = h('canvas', {});
@@ -70,8 +72,8 @@ export class Overview {
     ]);
     this.brushGroup.call(this.brush);
     this.moveBrush();
-    // Beside the page's first layout, drawing would make one long task of two.
-    if (first) void turn().then(() => this.draw());
+    // Defer the first draw, so that it does not form one long task with the initial layout.
+    if (first) void yieldToBrowser().then(() => this.draw());
     else this.draw();
   }
 
@@ -88,7 +90,7 @@ export class Overview {
   }
 
   private moveBrush(): void {
-    // Before the first layout there is no brush.
+    // The brush does not exist before the first layout.
     if (this.width === 0) return;
     const { window, model } = this.session;
     const scale = scaleLinear([0, model.durationNs], [0, this.width]);
@@ -128,7 +130,7 @@ export class Overview {
     }
   }
 
-  /** A strip in the colour of the term of whoever led; gaps are times without a leader. */
+  /** Draws each leadership period in its term's colour. Gaps are times without a leader. */
   private drawLeaders(pen: CanvasRenderingContext2D, palette: Palette): void {
     const { model } = this.session;
     const scale = this.width / model.durationNs;
@@ -149,7 +151,7 @@ export class Overview {
       pen.fillRect(cut.startNs * scale, 0, (cut.endNs - cut.startNs) * scale, overviewHeight);
   }
 
-  /** What the search found: marks along the upper edge. */
+  /** Marks the search hits along the top edge. */
   private drawHits(pen: CanvasRenderingContext2D, palette: Palette): void {
     const { hits, model } = this.session;
     if (hits.length === 0) return;

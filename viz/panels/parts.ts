@@ -1,4 +1,4 @@
-/** What the sections of the inspector are made of. */
+/** Building blocks for the inspector's sections. */
 import { type Child, h } from '../drawing/dom.ts';
 
 export function section(title: string, ...children: readonly Child[]): HTMLElement {

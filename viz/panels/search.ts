@@ -1,6 +1,7 @@
 /**
- * The search field, the little language that it understands, and how a run of a million events is searched while one types: by what its
- * kinds, lanes, types and texts say, each looked at once, not by the words of every event.
+ * The search field, its query language and the search itself. To search a million events as the user types,
+ * each term is matched once against the kinds, lanes, message types and string table, not against each
+ * event's description.
  */
 import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
@@ -8,12 +9,12 @@ import type { Session } from '../drawing/session.ts';
 import { groupNames, typeOf } from '../model/messages.ts';
 import { keyIn } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { countWords, plainName, t, translated } from '../model/text.ts';
+import { formatCount, plainName, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 const waitMs = 90;
 
-/** The field that searches the run: words and `field:value`; Enter goes to the next hit, with Shift to the one before. */
+/** The search field. Enter goes to the next hit, and Shift+Enter to the previous one. */
 export class SearchBar {
   readonly element: HTMLElement;
   private readonly input = h('input', {
@@ -29,7 +30,7 @@ export class SearchBar {
   private finder: Finder;
   private readonly go: (event: number) => void;
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private mistake = '';
+  private error = '';
 
   constructor(session: Session, go: (event: number) => void) {
     this.session = session;
@@ -40,7 +41,7 @@ export class SearchBar {
       { class: 'search', role: 'search' },
       this.input,
       this.count,
-      button('\u2039', t`Hit before (Shift N)`, () => this.step(-1)),
+      button('\u2039', t`Previous hit (Shift N)`, () => this.step(-1)),
       button('\u203a', t`Next hit (N)`, () => this.step(1)),
     );
     this.input.addEventListener('input', () => {
@@ -59,7 +60,7 @@ export class SearchBar {
       }
     });
     session.onChange((change) => {
-      if (change === 'search' || change === 'selection') this.say();
+      if (change === 'search' || change === 'selection') this.renderCount();
       else if (change === 'model') this.finder = new Finder(session.model);
     });
   }
@@ -69,10 +70,10 @@ export class SearchBar {
     this.input.select();
   }
 
-  /** Searches for what a link says. */
-  follow(words: string | null): void {
-    if (words === null || words === this.session.query) return;
-    this.input.value = words;
+  /** Runs the query from a URL. */
+  follow(query: string | null): void {
+    if (query === null || query === this.session.query) return;
+    this.input.value = query;
     this.run();
   }
 
@@ -84,58 +85,59 @@ export class SearchBar {
   private run(): void {
     const text = this.input.value.trim();
     const query = parseQuery(text);
-    this.mistake = query.mistake;
+    this.error = query.error;
     performance.mark('detcd search');
-    const none = text === '' || query.mistake !== '';
-    this.session.found(none ? new Int32Array(0) : this.finder.find(query), text);
+    const none = text === '' || query.error !== '';
+    this.session.setSearchResults(none ? new Int32Array(0) : this.finder.find(query), text);
     performance.measure('detcd search', 'detcd search');
   }
 
-  private say(): void {
+  private renderCount(): void {
     const { hits, selected } = this.session;
     const at = hits.indexOf(selected);
-    const all = countWords(hits.length);
-    const words = at >= 0 ? t`${countWords(at + 1)} of ${all}` : all;
-    this.count.textContent = this.mistake || (this.input.value.trim() === '' ? '' : words);
-    this.input.setAttribute('aria-invalid', String(this.mistake !== ''));
+    const all = formatCount(hits.length);
+    const position = at >= 0 ? t`${formatCount(at + 1)} of ${all}` : all;
+    this.count.textContent = this.error || (this.input.value.trim() === '' ? '' : position);
+    this.input.setAttribute('aria-invalid', String(this.error !== ''));
   }
 }
 
 /**
- * What the search field understands: words, all of which must occur, and `field:value` with alternatives after commas and `*`
- * for anything, as in `node:n1 type:append,vote key:/a* op:17 term:3 drop:true t:100ms..2s`. Colons and commas may be those of a Chinese keyboard.
+ * A parsed query, such as `node:n1 type:append,vote key:/a* op:17 term:3 drop:true t:100ms..2s`. All bare
+ * words must match. In `field:value`, commas separate alternatives and `*` is a wildcard. Full-width
+ * (Chinese) colons and commas work too.
  */
 interface Query {
   readonly words: readonly string[];
   readonly fields: ReadonlyMap<QueryField, readonly string[]>;
   readonly fromNs: number;
   readonly toNs: number;
-  /** What is wrong with it, '' for nothing. */
-  readonly mistake: string;
+  /** The parse error, or ''. */
+  readonly error: string;
 }
 
 const queryFields = ['node', 'kind', 'type', 'key', 'op', 'term', 'drop', 'event'] as const;
 type QueryField = (typeof queryFields)[number];
-/** The same in the reader's language; the English ones hold, too. */
+/** The field names in the current language. The English names always work too. */
 const fieldNames = (): string[] => t`node kind type key op term drop event`.split(' ');
 
 export function parseQuery(text: string): Query {
   const words: string[] = [];
   const fields = new Map<QueryField, readonly string[]>();
   let [fromNs, toNs] = [-Infinity, Infinity];
-  let mistake = '';
+  let error = '';
   for (const part of text.trim().toLowerCase().split(/\s+/).filter(Boolean)) {
     const [, name = '', value = ''] = /^(\p{L}+)[:\uff1a](.*)$/u.exec(part) ?? [];
     const field = queryFields.find((known, at) => known === name || fieldNames()[at] === name);
     if (name === 't') {
       const range = timeRange(value);
       if (range === null)
-        mistake = t`t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
+        error = t`t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
       else [fromNs, toNs] = range;
     } else if (field !== undefined) fields.set(field, value.split(/[,\uff0c]/).filter(Boolean));
     else words.push(part);
   }
-  return { words, fields, fromNs, toNs, mistake };
+  return { words, fields, fromNs, toNs, error };
 }
 
 const unitNs: Readonly<Record<string, number>> = { s: 1e9, ms: 1e6, us: 1e3, '\u00b5s': 1e3, ns: 1 };
@@ -162,11 +164,11 @@ function matchesAny(patterns: readonly string[], text: string): boolean {
   });
 }
 
-/** One searches for what the page shows, and a link that was made in English still finds it. */
-const said = (english: string): string[] => [english, translated(english)];
+/** Returns a name in English and in the current language, so that queries work in either. */
+const inBothLanguages = (english: string): string[] => [english, translated(english)];
 
 const messageTypesMax = 256;
-/** By kind: the positions of arguments that are texts. */
+/** For each kind, the positions of its string arguments. */
 const textPositions = kindSchemas.map((kind) =>
   kind.args.flatMap((name: string, position: number) => (textArguments.has(name) ? [position] : [])),
 );
@@ -175,7 +177,7 @@ const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[])
 const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
 const invokeText = argument('invoke', 'text');
 
-/** What one word, or one field, says of a kind, a message's type, a lane, a text. */
+/** The kinds, message types, lanes and strings that one search term matches. */
 interface WordHits {
   readonly kinds: Uint8Array;
   readonly types: Uint8Array;
@@ -183,7 +185,7 @@ interface WordHits {
   readonly texts: Uint8Array;
 }
 
-/** Searches one run. What depends on the run alone is made once. */
+/** Searches one run, and caches its lowercased string table. */
 export class Finder {
   private readonly model: RunModel;
   private blob: string | null = null;
@@ -192,13 +194,13 @@ export class Finder {
     this.model = model;
   }
 
-  /** The events that match, ascending. Lines of the log match only words. */
+  /** Returns the matching events, ascending. */
   find(query: Query): Int32Array {
     const { trace, messages } = this.model;
     const { kinds, lanes, timesNs, length } = trace;
     const words = query.words.map((word) => this.hitsOf(word));
     const accepts = this.fieldTest(query);
-    // Room for all, of which the found ones are kept: a list that grows takes longer than the search.
+    // Preallocate for all events, because growing an array would take longer than the search.
     const hits = new Int32Array(length);
     let count = 0;
     for (let event = lowerBound(timesNs, query.fromNs); event < length; event++) {
@@ -229,18 +231,18 @@ export class Finder {
     for (const lane of this.model.info.lanes) if (lane.name.toLowerCase().includes(word)) lanes[lane.id] = 1;
     return {
       kinds: Uint8Array.from(kindSchemas, ({ name }) =>
-        said(plainName(name)).some((each) => each.includes(word)) ? 1 : 0,
+        inBothLanguages(plainName(name)).some((each) => each.includes(word)) ? 1 : 0,
       ),
       types: Uint8Array.from({ length: messageTypesMax }, (_, type) => {
-        const { name, words } = typeOf(type, this.model.messages.ownTypes);
-        return [name.toLowerCase(), ...said(words)].some((each) => each.includes(word)) ? 1 : 0;
+        const { name, label } = typeOf(type, this.model.messages.ownTypes);
+        return [name.toLowerCase(), ...inBothLanguages(label)].some((each) => each.includes(word)) ? 1 : 0;
       }),
       lanes,
       texts: this.textHits(word),
     };
   }
 
-  /** Texts are searched as the bytes they are, so that a place in the blob is a place in the table. */
+  /** Searches the strings as raw bytes, so that offsets in the blob equal offsets in the string table. */
   private textHits(word: string): Uint8Array {
     const { textEnds } = this.model.trace.columns;
     this.blob ??= this.model.trace.textLetters.toLowerCase();
@@ -250,7 +252,7 @@ export class Finder {
     for (let at = this.blob.indexOf(sought); at >= 0;) {
       while ((textEnds[id] as number) <= at) id += 1;
       const end = textEnds[id] as number;
-      // A match across two texts is none.
+      // Ignore a match that spans two strings.
       if (at + sought.length <= end) {
         hits[id] = 1;
         at = this.blob.indexOf(sought, end);
@@ -259,7 +261,7 @@ export class Finder {
     return hits;
   }
 
-  /** Null where everything is accepted. */
+  /** Returns a predicate for the query's fields, or null if it has none. */
   private fieldTest(query: Query): ((event: number) => boolean) | null {
     const { model } = this;
     const { trace, messages } = model;
@@ -273,7 +275,7 @@ export class Finder {
         tests.push((event) => named[trace.lanes[event] as number] === 1);
       } else if (field === 'kind') {
         const named = kindSchemas.map(({ name }) =>
-          [name.toLowerCase(), ...said(plainName(name))].some((each) => matchesAny(values, each)),
+          [name.toLowerCase(), ...inBothLanguages(plainName(name))].some((each) => matchesAny(values, each)),
         );
         tests.push((event) => named[trace.kinds[event] as number] === true);
       } else if (field === 'type') {
@@ -300,7 +302,7 @@ export class Finder {
     return tests.length === 0 ? null : tests.reduce((one, other) => (event) => one(event) && other(event));
   }
 
-  /** By an operation's number, or by its key: its call, its return and the messages that carry it. */
+  /** Matches an operation's invocation, return and messages, by its id or its key. */
   private operationTest(field: 'op' | 'key', values: readonly string[]): (event: number) => boolean {
     const { trace, operations } = this.model;
     const numbers = values.map((value) => Number(value.replace(/^op/, '')));
@@ -323,8 +325,8 @@ export class Finder {
 }
 
 function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
-  const { name, words, group } = typeOf(type, own);
-  return [name.toLowerCase(), ...said(words), ...said(groupNames[group] ?? '')].some((each) =>
+  const { name, label, group } = typeOf(type, own);
+  return [name.toLowerCase(), ...inBothLanguages(label), ...inBothLanguages(groupNames[group] ?? '')].some((each) =>
     matchesAny(values, each),
   );
 }

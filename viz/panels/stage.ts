@@ -1,43 +1,50 @@
 /**
- * The stage: a run as a film, in the place of the lanes. Its time slows down by itself while something happens, and runs on when nothing does.
+ * The stage: an animation of the run that replaces the lanes. Playback slows down for important events:
  *
- *     heartbeats ......  a crash   silence ......  votes, there and back   heartbeats ......
- *     half real time     rests     half real time  a second for each way   half real time
+ *     heartbeats ......  a crash   silence ......  vote round trip       heartbeats ......
+ *     half real time     pauses    half real time  one second each way   half real time
  *
- * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked, and may show two runs side by side. A link may name the moment at which
- * it rests (`t`, in ns), and ask for nothing but the stage (`embed`).
+ * A live run advances only as far as playback needs. In a lesson, playback stops at each question, and two
+ * runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything except
+ * the stage (`embed`).
  */
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, h, svg } from '../drawing/dom.ts';
-import { isShown, phoneShape, type Plain, plainAnswer, plainCall, Ring } from '../drawing/ring.ts';
+import { isShown, phoneShape, type BeginnerLevel, plainResponse, plainCall, Ring } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
-import { eventSentence } from '../model/event_words.ts';
+import { describeTraceEvent } from '../model/describe_event.ts';
 import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { linkWords } from '../model/run_source.ts';
-import { later, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
+import { linkParams } from '../model/run_source.ts';
+import { translatable, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import '../style/lesson.css';
 
-/** Virtual ns in a real ms, while nothing happens. */
+/** The normal playback rate, in virtual ns per wall-clock ms. */
 const usualRate = 500_000;
-/** Real ms for one way of a vote, and of any other message. */
+/** The wall time for animating a vote message, and any other message. */
 const voteMs = 1000;
 const messageMs = 350;
-/** With more operations a second, entries are no events: the film would never get anywhere. */
+/**
+ * Above this many operations per second, playback slows down only for votes and faults. Otherwise it would
+ * crawl.
+ */
 const calmOperationsMax = 6;
-/** How far a live run is ahead, so that it is known when messages arrive. */
+/** How far a live run is simulated ahead of playback, so that message arrival times are known. */
 const leadNs = 30_000_000;
 
-/** Where the film is after so much real time. It never passes over the beginning of what it slows down for. */
+/**
+ * Returns the playback position after `elapsedMs` of wall time. It never skips an event that it should slow
+ * down for.
+ */
 export function filmAfter(
   { messages, flags, operations }: RunModel,
   atNs: number,
   elapsedMs: number,
-  plain: Plain | null = null,
+  plain: BeginnerLevel | null = null,
 ): number {
   const { startNs } = operations.columns;
   const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
@@ -59,8 +66,11 @@ export function filmAfter(
   return aimNs;
 }
 
-/** The last fault, candidacy or election until then, in words. `isAsking`: not what the checkers have found, nor what a crash does to a disk. */
-export function newsAt(model: RunModel, atNs: number, plain: Plain | null, isAsking = false): string {
+/**
+ * Describes the latest fault, candidacy or election. `isQuestionOpen` hides spoilers: violations, goals and a
+ * crash's effect on the disk.
+ */
+export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | null, isQuestionOpen = false): string {
   if (plain !== null) {
     for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
       const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
@@ -69,10 +79,10 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null, isAsk
     return t`The machines start`;
   }
   const flag = model.flags.findLast(
-    (each) => each.atNs <= atNs && !(isAsking && (each.kind === 'violation' || each.kind === 'goal')),
+    (each) => each.atNs <= atNs && !(isQuestionOpen && (each.kind === 'violation' || each.kind === 'goal')),
   );
   const description =
-    isAsking && flag?.shortDescription?.messageId === 'fault/crash-short'
+    isQuestionOpen && flag?.shortDescription?.messageId === 'fault/crash-short'
       ? flag.shortDescription
       : flag?.description;
   const { campaign, leader } = model.rare.get(-1) ?? {};
@@ -80,12 +90,12 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null, isAsk
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
   return event > (flag?.event ?? -1)
-    ? eventSentence(model, event)
-    : translatedMessage(description) || translated(flag?.words ?? later('The machines start.'));
+    ? describeTraceEvent(model, event)
+    : translatedMessage(description) || translated(flag?.label ?? translatable('The machines start.'));
 }
 
-/** An event in the words of a beginner; '' for one that is no news. */
-function plainNews({ trace, info, operations, lives }: RunModel, event: number, plain: Plain): string {
+/** Describes an event for beginners. Returns '' for an unimportant one. */
+function plainNews({ trace, info, operations, lives }: RunModel, event: number, plain: BeginnerLevel): string {
   const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
   switch (trace.kinds[event]) {
     case Kind.crash:
@@ -98,7 +108,7 @@ function plainNews({ trace, info, operations, lives }: RunModel, event: number, 
       return t`${name} goes on`;
     case Kind.fault:
       if (trace.text(event, 0).includes('"heal"')) return t`The network is whole again`;
-      return trace.text(event, 0).includes('"cut"') ? t`The network breaks` : '';
+      return trace.text(event, 0).includes('"partition"') ? t`The network breaks` : '';
     case Kind.role: {
       const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
       const before = lives.get(trace.lanes[event] as number)?.roles.findLast((span) => span.event < event);
@@ -114,14 +124,14 @@ function plainNews({ trace, info, operations, lives }: RunModel, event: number, 
       if (operation === undefined) return '';
       return event === operation.invokeEvent
         ? t`${name} asks: ${translated(plainCall(operation))}`
-        : t`${name} hears: ${translated(plainAnswer(operation))}`;
+        : t`${name} hears: ${translated(plainResponse(operation))}`;
     }
     default:
       return '';
   }
 }
 
-/** The same for somebody who has not been told any word yet. */
+/** Like `plainNews`, but without any technical terms. */
 function everydayNews({ trace, info, operations }: RunModel, event: number): string {
   const [name, kind] = [info.lanes[trace.lanes[event] as number]?.name ?? '', trace.kinds[event]];
   const role = kind === Kind.role ? roleNames[trace.arg(event, 0)] : '';
@@ -129,67 +139,70 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   if (role === 'leader') return t`${name} is chosen to decide`;
   if (kind === Kind.crash) return t`${name} breaks down`;
   if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
-  const words = kind === Kind.invoke ? operations.byId(trace.arg(event, 0))?.words : undefined;
-  return words === undefined ? '' : t`${name} asks them to keep ${words.slice('put '.length)}`;
+  const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0))?.label : undefined;
+  return call === undefined ? '' : t`${name} asks them to keep ${call.slice('put '.length)}`;
 }
 
-/** A lesson's question that has no answer yet. */
-interface Asked {
+/** A lesson's question that the learner has not answered yet. */
+interface OpenQuestion {
   readonly stopsBefore?: boolean;
 }
 
-/** Where a lesson's film rests for an event. What a message brings about has the time of its arrival, and is mostly what is asked. */
-export function restNs({ trace }: RunModel, event: number, asked: Asked | undefined): number {
+/**
+ * Returns the time at which a lesson pauses for an event. That is just before a delivery, whose effects share
+ * its timestamp and often give away the answer.
+ */
+export function restNs({ trace }: RunModel, event: number, openQuestion: OpenQuestion | undefined): number {
   return (
     (trace.timesNs[event] as number) -
-    Number(trace.kinds[event] === Kind.deliver || asked?.stopsBefore === true)
+    Number(trace.kinds[event] === Kind.deliver || openQuestion?.stopsBefore === true)
   );
 }
 
-/** What a lesson puts on the stage. */
-export interface Cast {
-  readonly plain: Plain | null;
-  /** A second run beside the first, and what the two are called. */
+/** A lesson's configuration of the stage. */
+export interface StageSetup {
+  readonly plain: BeginnerLevel | null;
+  /** A second run to show next to the first, and the names of both. */
   readonly pair: { readonly second: Session; readonly names: readonly string[] } | null;
-  readonly asked: () => Asked | undefined;
+  readonly openQuestion: () => OpenQuestion | undefined;
 }
 
-/** Beyond the first lessons a step may span seconds and hundreds of messages. Its film is hurried so that it takes no longer than this. */
+/** The longest playback time of a step, except in beginner lessons. Longer steps are sped up. */
 const stepMsMax = 7000;
 
-/** How long the film between two moments takes, in real ms; up to a few minutes. */
+/** Returns the wall time, in ms, to play from `fromNs` to `toNs`. The result is capped at five minutes. */
 function filmMs(model: RunModel, fromNs: number, toNs: number): number {
   let ms = 0;
   for (let atNs = fromNs; atNs < toNs && ms < 300_000; ms += 100) atNs = filmAfter(model, atNs, 100);
   return ms;
 }
 
-/** A link that is pulled gets so much delay for each pixel, and from so many on. */
+/** Dragging a link adds `pulledMs` of delay per pixel, in steps of `pullMin` pixels. */
 const [pulledMs, pullMin] = [2, 10];
 
-/** A machine, or its link `to` another, which may have been pulled. */
-export interface Pointed {
+/** The machine that the user clicked, or its link `to` another machine. Dragging a link sets `delayMs`. */
+export interface StageTarget {
   readonly lane: number;
   readonly to?: number;
   readonly delayMs?: number;
-  /** Where it is in the window. */
+  /** The position in the viewport. */
   readonly box: DOMRect;
 }
 
 interface StageHost {
-  /** It takes their place. */
+  /** The element that the stage replaces. */
   readonly lanes: HTMLElement;
   readonly live: {
     readonly over: boolean;
     pause(): void;
     until(holds: () => boolean, forNs: number): Promise<void>;
   } | null;
-  readonly actOn: (pointed: Pointed, atNs: number) => void;
-  /** The address that leads to this run; null if there is none. */
+  readonly actOn: (pointed: StageTarget, atNs: number) => void;
+  /** Returns a URL that reproduces this run, or null. */
   readonly address: () => Promise<URL | null>;
 }
 
-/** Large type and no tools, on the whole screen. It belongs to the window and not to a run: it lasts from one lesson to the next. */
+/** Enters presentation mode: full screen, large text and no tools. The mode persists across lessons. */
 function present(): void {
   const root = document.documentElement;
   const leave = (): void => {
@@ -209,7 +222,7 @@ function present(): void {
   root.classList.add('presenting');
   document.body.append(place);
   addEventListener('keydown', onKey, true);
-  // Where the browser refuses, the window has to do.
+  // If full screen is refused, present in the window.
   if (document.fullscreenEnabled) root.requestFullscreen().catch(() => undefined);
   (
     document.querySelector<HTMLElement>('.lesson') ?? document.querySelector<HTMLElement>('.ring-view')
@@ -243,14 +256,14 @@ export class Stage {
     class: 'plain ring-go',
     onclick: () => this.play(!this.isPlaying),
   });
-  private plain: Plain | null = null;
-  private pair: Cast['pair'] = null;
-  private asked: Cast['asked'] = () => undefined;
+  private plain: BeginnerLevel | null = null;
+  private pair: StageSetup['pair'] = null;
+  private openQuestion: StageSetup['openQuestion'] = () => undefined;
   private readonly pictures = h('div', { class: 'ring-pictures' }, h('figure', {}, this.picture));
   private readonly otherPicture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
   private hurry = 1;
-  /** What the link asks for; the moment holds for the first look only. */
-  private readonly words = linkWords(new URL(location.href));
+  /** The URL parameters. `t` applies only when the stage first opens. */
+  private readonly params = linkParams(new URL(location.href));
   private atNs = 0;
   private isPlaying = false;
   private isFetching = false;
@@ -261,7 +274,7 @@ export class Stage {
     this.theme = theme;
     this.host = host;
     const [back, forth] = [
-      button('\u2039', t`Event before`, () => this.step(-1)),
+      button('\u2039', t`Previous event`, () => this.step(-1)),
       button('\u203a', t`Next event`, () => this.step(1)),
     ];
     const bar = h(
@@ -275,7 +288,7 @@ export class Stage {
       this.speed,
       button(t`Share`, t`Share this moment: link, QR code, picture, clip`, () => void this.share()),
       button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present'),
-      button(t`Lanes`, t`Lanes again (S)`, () => this.toggle(), 'plain ring-tool'),
+      button(t`Lanes`, t`Back to the lanes (S)`, () => this.toggle(), 'plain ring-tool'),
     );
     this.element = h(
       'section',
@@ -291,14 +304,14 @@ export class Stage {
     session.onChange((change) => {
       if (!this.element.isConnected) return;
       if (change === 'selection') this.follow();
-      if (change === 'table' && !this.isInLesson && !this.words.has('embed')) this.leaveForTable();
+      if (change === 'table' && !this.isInLesson && !this.params.has('embed')) this.leaveForTable();
     });
     theme.onChange(() => this.draw());
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
-  set({ plain, pair, asked }: Cast, isWanted: boolean): void {
-    this.asked = asked;
+  set({ plain, pair, openQuestion }: StageSetup, isWanted: boolean): void {
+    this.openQuestion = openQuestion;
     this.plain = plain;
     this.pair = pair;
     if (pair !== null) {
@@ -311,7 +324,7 @@ export class Stage {
     else if (isWanted) this.toggle();
   }
 
-  /** Of two runs the one that a step speaks of. */
+  /** The session of the run that the current step is about. */
   private get looking(): Session {
     return this.pair !== null && this.pair.second.selected >= 0 ? this.pair.second : this.session;
   }
@@ -329,16 +342,16 @@ export class Stage {
     host.lanes.after(element);
     host.live?.pause();
     this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
-    // A frame must not take the keyboard from the page around it.
-    if (this.words.has('embed')) element.closest('.run')?.classList.add('embedded');
+    // An embedded viewer must not steal the focus from its host page.
+    if (this.params.has('embed')) element.closest('.run')?.classList.add('embedded');
     else if (host.lanes.closest('.in-lesson') === null) element.focus();
-    const linkedNs = Number(this.words.get('t') ?? Number.NaN);
-    this.words.delete('t');
+    const linkedNs = Number(this.params.get('t') ?? Number.NaN);
+    this.params.delete('t');
     if (linkedNs >= 0) this.restAt(linkedNs);
     else this.follow();
   }
 
-  /** The table lies below the lanes: who asks for it here wants to see it. */
+  /** Switches to the lanes, because the event table is part of that view. */
   private leaveForTable(): void {
     this.toggle();
     this.session.showTable(true);
@@ -357,7 +370,7 @@ export class Stage {
         endNs,
         palette: palettes[theme.name],
         link: address === null ? null : this.linkTo(address, atNs),
-        newsAt: (ns: number) => newsAt(model, ns, plain, this.asked() !== undefined),
+        newsAt: (ns: number) => newsAt(model, ns, plain, this.openQuestion() !== undefined),
         after: (ns: number, elapsedMs: number) => filmAfter(model, ns, elapsedMs * speed, plain),
       };
       openSharing(film, this.element);
@@ -367,11 +380,11 @@ export class Stage {
   }
 
   private linkTo(address: URL, atNs: number): string {
-    const words = new URLSearchParams(address.hash.slice(1));
-    for (const name of ['stage', 't', 'shown', 'sel']) words.delete(name);
-    words.set('t', String(atNs));
+    const params = new URLSearchParams(address.hash.slice(1));
+    for (const name of ['stage', 't', 'shown', 'sel']) params.delete(name);
+    params.set('t', String(atNs));
     const isAnswered = document.querySelector('.lesson-answer') !== null;
-    return new URL(`#${words.toString()}${isAnswered ? '&shown' : ''}&stage`, address).href;
+    return new URL(`#${params.toString()}${isAnswered ? '&shown' : ''}&stage`, address).href;
   }
 
   private get isInLesson(): boolean {
@@ -381,10 +394,10 @@ export class Stage {
   private get endNs(): number {
     const [{ model, selected }, { window }] = [this.looking, this.session];
     if (!this.isInLesson) return model.durationNs;
-    return selected < 0 ? window.startNs : restNs(model, selected, this.asked());
+    return selected < 0 ? window.startNs : restNs(model, selected, this.openQuestion());
   }
 
-  /** To the selected event: in a lesson by playing what leads to it. */
+  /** Moves to the selected event. In a lesson, plays up to it instead of jumping. */
   private follow(): void {
     const [{ model, selected }, { window }] = [this.looking, this.session];
     const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
@@ -445,7 +458,7 @@ export class Stage {
     const { plain } = this;
     const { pair, looking, pictures } = this;
     if (pair !== null) pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
-    // From this shape on, logs below the ring leave it larger than logs beside it.
+    // Above this aspect ratio, the ring is larger with the logs below it than next to it.
     const isUpright = picture.clientHeight > 0.85 * picture.clientWidth;
     const view = { palette: palettes[this.theme.name], isUpright, plain, hasLogs: pair === null };
     new Ring(picture, model, atNs, { ...view, phone: phoneShape(picture) }).draw();
@@ -455,13 +468,13 @@ export class Stage {
         phone: phoneShape(this.otherPicture),
       }).draw();
     }
-    const news = newsAt(looking.model, atNs, plain, this.asked() !== undefined);
+    const news = newsAt(looking.model, atNs, plain, this.openQuestion() !== undefined);
     if (this.news.textContent !== news) this.news.textContent = news;
-    this.clock.textContent = momentText(Math.round(atNs / 1e6) * 1e6);
+    this.clock.textContent = formatVirtualTime(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });
   }
 
-  /** False if that is no machine. */
+  /** Opens the action menu for a machine. Returns false if `target` is not a machine. */
   private actOn(target: EventTarget | null): boolean {
     const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
     if (lane === undefined) return false;
@@ -473,7 +486,10 @@ export class Stage {
     return this.host.live === null ? Math.round(this.atNs) : this.endNs;
   }
 
-  /** A link that is pulled aside gets slower, the further the more. One that is only clicked has its menu; so it has by the keyboard, from its machine's. */
+  /**
+   * Handles a press on a link. Dragging adds a delay proportional to the distance, and clicking opens the
+   * link's menu.
+   */
   private pull({ target, clientX, clientY, button: pressed }: PointerEvent): void {
     const [from, to] = (target instanceof SVGElement ? target.dataset['link'] : undefined)?.split(' ') ?? [];
     if (to === undefined || pressed !== 0) return;
@@ -488,7 +504,7 @@ export class Stage {
     pulling.signal.addEventListener('abort', () => note.remove());
     on('pointermove', (now) => {
       note.textContent = t`delay: ${delayMs(now)} ms`;
-      // The further right, the more of it is left of the pointer: it stays in the window.
+      // Shift the label left in proportion to the pointer's x, to keep it inside the window.
       const translate = `${(-100 * now.clientX) / innerWidth}%`;
       Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px`, translate });
       document.body.append(note);

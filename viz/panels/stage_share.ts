@@ -1,35 +1,36 @@
 /**
- * Takes the stage elsewhere: a link and a QR code of this moment, a frame for a page of one's own, a picture, and a passage as a GIF. All of it is
- * made in the browser, and fetched when somebody first asks.
+ * Shares the stage as a link, QR code, iframe, image or GIF. Everything is generated in the browser. Loaded
+ * on first use.
  *
- * A GIF has 256 colours and no real compression of motion. So its colours are those of the theme with their soft edges, and a frame holds only
- * the box around what has changed, with all else in it transparent.
+ * A GIF has 256 colours and no motion compression. So the palette holds the theme's colours and their
+ * antialiased blends, and each frame holds only the bounding box of the changes, with unchanged pixels
+ * transparent.
  */
 import { generate } from 'lean-qr/nano';
 import { GifWriter } from 'omggif';
 import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
-import { type Plain, Ring } from '../drawing/ring.ts';
+import { type BeginnerLevel, Ring } from '../drawing/ring.ts';
 import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { type Picture, pngOf } from './svg_picture.ts';
 
-/** What is on the stage when it is shared. */
+/** The state of the stage when the user shares it. */
 export interface Film {
   readonly model: RunModel;
   readonly palette: Palette;
-  readonly plain: Plain | null;
+  readonly plain: BeginnerLevel | null;
   readonly atNs: number;
-  /** Nothing later may be shown. */
+  /** The latest time that may be shown. */
   readonly endNs: number;
-  /** Null for a run that no address leads to. */
+  /** Null if no URL reproduces the run. */
   readonly link: string | null;
   readonly newsAt: (atNs: number) => string;
-  /** Where it is after so much real time. */
+  /** Returns the playback position after `elapsedMs` of wall time. */
   readonly after: (atNs: number, elapsedMs: number) => number;
 }
 
-/** Opens a dialog, which takes itself away again. */
+/** Opens the share dialog, which removes itself when closed. */
 export function openSharing(film: Film, place: HTMLElement): void {
   const status = h('p', { class: 'share-status', role: 'status' });
   const dialog = h(
@@ -42,7 +43,7 @@ export function openSharing(film: Film, place: HTMLElement): void {
       button('\u00d7', t`Close`, () => dialog.close(), 'close'),
     ),
     film.link === null
-      ? h('p', {}, t`This run came from a file and cannot be made again here, so no link leads to it.`)
+      ? h('p', {}, t`This run came from a file and cannot be reproduced here, so it has no link.`)
       : links(film.link, status),
     ...files(film, status),
     status,
@@ -63,7 +64,7 @@ function links(link: string, status: HTMLElement): HTMLElement {
         await navigator.clipboard.writeText(value);
         replaceChildren(status, h('b', {}, t`\u2713 Copied`), t` the ${name.toLowerCase()}`);
       } catch {
-        status.textContent = t`The browser did not let the page copy. The text is selected: copy it yourself.`;
+        status.textContent = t`The browser blocked clipboard access. The text is selected: copy it yourself.`;
       }
     };
     const copier = button(t`Copy`, t`Copy the ${name.toLowerCase()}`, () => void copy());
@@ -73,7 +74,7 @@ function links(link: string, status: HTMLElement): HTMLElement {
   return h('div', { class: 'share-links' }, qrCode(link), lines);
 }
 
-/** Black on white in every theme, with the margin that readers need. */
+/** Draws a QR code with its required quiet zone. It is black on white in every theme. */
 function qrCode(link: string): Element {
   try {
     const code = generate(link);
@@ -97,22 +98,22 @@ const usualClipNs = 3e9;
 
 function files(film: Film, status: HTMLElement): HTMLElement[] {
   const { info } = film.model;
-  const tell = (words: string): void => void (status.textContent = words);
+  const showStatus = (message: string): void => void (status.textContent = message);
   const saver = (kind: string, make: () => Blob | Promise<Blob>): HTMLElement => {
     const name = `${info.scenario}-stage.${kind.toLowerCase()}`.replaceAll(/[^\w.-]+/g, '-');
     const save = async (): Promise<void> => {
       try {
         const blob = await make();
         download(name, blob);
-        tell(`${name}: ${Math.ceil(blob.size / 1000)} kB`);
+        showStatus(`${name}: ${Math.ceil(blob.size / 1000)} kB`);
       } catch (error) {
-        tell(t`Not saved: ${reasonOf(error)}`);
+        showStatus(t`Not saved: ${reasonOf(error)}`);
       }
     };
     return button(kind, t`Save as ${kind}`, () => void save());
   };
   const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
-  // Of a live run only the next few milliseconds are there: its clip is of what has just been seen.
+  // If little of the run lies ahead, as in a live run, default to the preceding seconds.
   const [from, to] = [
     toNs - film.atNs > usualClipNs / 10 ? film.atNs : Math.max(0, toNs - usualClipNs),
     toNs,
@@ -123,7 +124,7 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
   const clip = (): Promise<Blob> =>
     gifOf(film, framesOf(film, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
       if (!status.isConnected) throw new Error(t`the dialog was closed`);
-      tell(t`Picture ${done} of ${of}`);
+      showStatus(t`Picture ${done} of ${of}`);
     });
   return [
     h(
@@ -147,14 +148,14 @@ const width = 880;
 const height = 540;
 const newsHeight = 52;
 
-/** The stage with its headline, as a file that needs no style sheet. */
+/** Renders the stage and its headline as a self-contained SVG. */
 function pictureAt({ model, palette, plain, newsAt }: Film, atNs: number): Picture {
   const ring = svg('svg', { y: newsHeight, width, height: height - newsHeight - 6 }) as SVGSVGElement;
   new Ring(ring, model, atNs, { palette, plain, isUpright: false }).draw();
-  const words = newsAt(atNs);
-  const size = Math.min(22, (1.5 * width) / words.length);
+  const message = newsAt(atNs);
+  const size = Math.min(22, (1.5 * width) / message.length);
   const news = svg('text', { x: width / 2, y: 36, fill: palette.ink, 'font-size': size, 'font-weight': 600 });
-  news.textContent = words;
+  news.textContent = message;
   const whole = svg(
     'svg',
     {
@@ -175,21 +176,21 @@ function pictureAt({ model, palette, plain, newsAt }: Film, atNs: number): Pictu
 
 const frameMs = 50;
 const clipMsMax = 40_000;
-/** So long the last picture stays before the clip begins again. */
+/** How long the last frame stays before the clip loops. */
 const restMs = 1500;
 
-/** The moment of each frame. Throws an Error whose message is for people. */
+/** Returns the virtual time of each frame. Throws an Error with a user-facing message. */
 function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): number[] {
   const toNs = Math.min(endNs, untilNs);
   if (!(fromNs >= 0 && fromNs < toNs))
     throw new Error(
-      t`a clip goes from an earlier to a later second, between 0 and ${(endNs / 1e9).toFixed(3)}`,
+      t`a clip must start before it ends, between 0 and ${(endNs / 1e9).toFixed(3)} s`,
     );
   const frames: number[] = [];
   for (let atNs = fromNs; atNs < toNs; atNs = after(atNs, frameMs)) {
     if (frames.push(atNs) * frameMs > clipMsMax)
       throw new Error(
-        t`in slow motion that takes more than ${clipMsMax / 1000} s: choose less, or a higher speed`,
+        t`the clip would take more than ${clipMsMax / 1000} s: choose a shorter range or a higher speed`,
       );
   }
   return [...frames, toNs];
@@ -203,7 +204,7 @@ async function gifOf(
   progress: (done: number, of: number) => void,
 ): Promise<Blob> {
   const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
-  if (context === null) throw new Error(t`this browser does not draw on a canvas`);
+  if (context === null) throw new Error(t`this browser does not support canvas drawing`);
   const colors = new Colors(film.palette);
   const bytes: number[] = [];
   const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });
@@ -212,7 +213,7 @@ async function gifOf(
     progress(number + 1, frames.length);
     const image = new Image();
     image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(film, atNs).text)}`;
-    await image.decode(); // oxlint-disable-line no-await-in-loop -- each frame is told by the one before
+    await image.decode(); // oxlint-disable-line no-await-in-loop -- each frame depends on the previous one
     context.drawImage(image, 0, 0);
     const pixels = new Uint32Array(context.getImageData(0, 0, width, height).data.buffer);
     const { box, indexes } = changeTo(colors.indexesOf(pixels), shown);
@@ -224,7 +225,7 @@ async function gifOf(
 
 type Box = readonly [x: number, y: number, width: number, height: number];
 
-/** Makes `shown` the next picture, and returns what that took: one pixel at least. */
+/** Copies `next` into `shown`, and returns the changed region, which is at least one pixel. */
 function changeTo(next: Uint8Array, shown: Uint8Array): { box: Box; indexes: number[] } {
   let [left, top, right, bottom] = [width - 1, height - 1, 0, 0];
   for (let at = 0; at < next.length; at++) {
@@ -242,7 +243,7 @@ function changeTo(next: Uint8Array, shown: Uint8Array): { box: Box; indexes: num
   return { box, indexes };
 }
 
-/** Every colour of the theme on its way into the background, and into the ink that is written on it. */
+/** The GIF palette: each theme colour, blended with the background and with the colour of its text. */
 class Colors {
   private readonly all: readonly Rgb[];
   private readonly known = new Map<number, number>();
@@ -267,7 +268,7 @@ class Colors {
     );
   }
 
-  /** `pixels`: red in the lowest byte. */
+  /** Maps RGBA pixels, with red in the lowest byte, to palette indexes. */
   indexesOf(pixels: Uint32Array): Uint8Array {
     const indexes = new Uint8Array(pixels.length);
     for (let at = 0, index = 0; at < pixels.length; at++) {

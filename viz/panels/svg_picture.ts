@@ -1,6 +1,9 @@
-/** The timeline as a picture to keep. The layers draw it once more, with a pen that writes SVG; a PNG is made of that. */
-import { durationText } from '../../sim/faults/fault.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+/**
+ * Exports the timeline as an image. The layers redraw it with a pen that writes SVG, which can be rasterized
+ * to PNG.
+ */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { font, type Frame } from '../drawing/frame.ts';
 import { drawFrame } from '../drawing/layers.ts';
 import type { Pen } from '../drawing/pen.ts';
@@ -19,7 +22,7 @@ export interface Picture {
   readonly height: number;
 }
 
-/** The stretch of time that is shown, with all lanes, their names and the axis, as an SVG file. */
+/** Renders the visible time range as SVG, with all lanes, their names and the axis. */
 export function viewSvg(session: Session, shown: Frame): Picture {
   const width = gutterWidth + shown.width;
   const height = headHeight + axisHeight + shown.rows.height;
@@ -40,7 +43,7 @@ export function viewSvg(session: Session, shown: Frame): Picture {
 
 function titleOf({ model, window }: Session, { nsPerPixel, width }: Frame): string {
   const { scenario, seed } = model.info;
-  return t`${scenario}, seed ${seed}: ${durationText(nsPerPixel * width)} from ${momentText(Math.round(window.startNs))}`;
+  return t`${scenario}, seed ${seed}: ${formatShortDuration(nsPerPixel * width)} from ${formatVirtualTime(Math.round(window.startNs))}`;
 }
 
 /** The title, the names of the lanes, and the axis. */
@@ -73,10 +76,10 @@ function margins(session: Session, frame: Frame, title: string): string {
   return pen.finish();
 }
 
-/** Sharp on screens with twice the pixels. */
+/** Render at 2x for high-density screens. */
 const scale = 2;
 
-/** The picture as a PNG file. Throws an Error whose message is for people. */
+/** Rasterizes an SVG picture to PNG. Throws an Error with a user-facing message. */
 export async function pngOf({ text, width, height }: Picture): Promise<Blob> {
   const address = URL.createObjectURL(new Blob([text], { type: 'image/svg+xml' }));
   try {
@@ -99,11 +102,11 @@ export async function pngOf({ text, width, height }: Picture): Promise<Blob> {
 }
 
 /**
- * Writes down as SVG what the layers draw: lines, bars and words stay vectors; only a layer that is made of pixels, as the density of many
- * messages is, becomes an image.
+ * A `Pen` that records drawing calls as SVG. Lines, bars and text stay vectors. Pixel layers, such as message
+ * density, become embedded images.
  */
 class SvgPen implements Pen {
-  /** A colour or a pattern of `hatch`. */
+  /** A colour, or a pattern returned by `hatch`. */
   fillStyle = '#000000';
   strokeStyle = '#000000';
   lineWidth = 1;
@@ -118,22 +121,22 @@ class SvgPen implements Pen {
   private dash: readonly number[] = [];
   private left = 0;
   private top = 0;
-  /** For the widths of texts; null outside of a browser, where they are guessed. */
+  /** A canvas context for measuring text. If null, widths are estimated. */
   private readonly ruler: CanvasRenderingContext2D | null;
 
   constructor(ruler: CanvasRenderingContext2D | null) {
     this.ruler = ruler;
   }
 
-  /** Everything so far, with the patterns that it fills with. */
+  /** Returns the SVG markup recorded so far, including pattern definitions. */
   finish(): string {
     const patterns = [...this.patterns.values()].join('');
     return (patterns === '' ? '' : `<defs>${patterns}</defs>`) + this.parts.join('');
   }
 
-  // --- where
+  // --- Transforms
 
-  /** The pixel ratio is a canvas' business. */
+  /** Resets the translation. SVG does not need the pixel ratio. */
   setTransform(): void {
     this.left = 0;
     this.top = 0;
@@ -151,11 +154,11 @@ class SvgPen implements Pen {
   // --- shapes
 
   fillRect(x: number, y: number, width: number, height: number): void {
-    if (width !== 0 && height !== 0) this.rect(x, y, width, height, this.fillWords());
+    if (width !== 0 && height !== 0) this.rect(x, y, width, height, this.fillAttributes());
   }
 
   strokeRect(x: number, y: number, width: number, height: number): void {
-    this.rect(x, y, width, height, `fill="none"${this.strokeWords()}`);
+    this.rect(x, y, width, height, `fill="none"${this.strokeAttributes()}`);
   }
 
   private rect(x: number, y: number, width: number, height: number, paint: string): void {
@@ -201,11 +204,11 @@ class SvgPen implements Pen {
   }
 
   fill(): void {
-    if (this.path !== '') this.parts.push(`<path d="${this.path}" ${this.fillWords()}/>`);
+    if (this.path !== '') this.parts.push(`<path d="${this.path}" ${this.fillAttributes()}/>`);
   }
 
   stroke(): void {
-    if (this.path !== '') this.parts.push(`<path d="${this.path}" fill="none"${this.strokeWords()}/>`);
+    if (this.path !== '') this.parts.push(`<path d="${this.path}" fill="none"${this.strokeAttributes()}/>`);
   }
 
   setLineDash(segments: Iterable<number>): void {
@@ -215,17 +218,17 @@ class SvgPen implements Pen {
   // --- texts
 
   fillText(text: string, x: number, y: number): void {
-    this.text(text, x, y, this.fillWords());
+    this.text(text, x, y, this.fillAttributes());
   }
 
   strokeText(text: string, x: number, y: number): void {
-    this.text(text, x, y, `fill="none"${this.strokeWords()} stroke-linejoin="round"`);
+    this.text(text, x, y, `fill="none"${this.strokeAttributes()} stroke-linejoin="round"`);
   }
 
   private text(text: string, x: number, y: number, paint: string): void {
     const [, weight = '400', size = '10', family = ''] = /^(\d+) ([\d.]+)px (.*)$/.exec(this.font) ?? [];
     const anchor = { center: 'middle', right: 'end', end: 'end' }[this.textAlign as string] ?? 'start';
-    // Readers of SVG differ in their baselines; the alphabetic one is alike everywhere.
+    // SVG renderers agree only on the alphabetic baseline, so emulate the middle one.
     const shift = this.textBaseline === 'middle' ? Number(size) * 0.35 : 0;
     const place = `x="${short(x + this.left)}" y="${short(y + this.top + shift)}"`;
     const type = `font-family="${escaped(family)}" font-size="${size}" font-weight="${weight}" text-anchor="${anchor}"`;
@@ -240,11 +243,11 @@ class SvgPen implements Pen {
 
   // --- fills
 
-  private fillWords(): string {
+  private fillAttributes(): string {
     return `fill="${escaped(this.fillStyle)}"${this.opacity('fill-opacity')}`;
   }
 
-  private strokeWords(): string {
+  private strokeAttributes(): string {
     const dash = this.dash.length === 0 ? '' : ` stroke-dasharray="${this.dash.join(' ')}"`;
     const cap = this.lineCap === 'butt' ? '' : ` stroke-linecap="${this.lineCap}"`;
     const color = escaped(this.strokeStyle);
@@ -276,7 +279,7 @@ class SvgPen implements Pen {
   }
 }
 
-/** A hundredth of a pixel is enough. */
+/** Rounds to a hundredth of a pixel. */
 function short(value: number): string {
   return String(Math.round(value * 100) / 100);
 }

@@ -1,29 +1,29 @@
 /**
- * Playing a run that is over. The bar keeps the time; the playhead, which knows no clock, is told how much has passed and takes the view and the
- * selection along, until something broke.
+ * Playback of a finished run. `TransportBar` measures wall time and passes it to `Playhead`, which moves the
+ * view and the selection.
  */
-import { durationText } from '../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { RareSort } from '../model/rare.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, tickText, translated, translatedMessage } from '../model/text.ts';
+import { translatable, t, tickText, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
-/** A view that has not moved for so long has come to rest. */
+/** Debounce time for updating the bar after the view moves. */
 const restMs = 80;
 
-/** With reduced motion time goes on in steps as long as these. */
+/** The step interval if the user prefers reduced motion. */
 const calmStepMs = 500;
-/** However late a turn comes, as after a sleep of the computer, it makes up for no more than this. */
+/** Caps the wall time that one tick catches up on, for example after the computer sleeps. */
 const turnMsMax = 200;
 
 interface TransportActions {
-  /** To the event after the selected one, or before it. */
+  /** Selects the next or previous event. */
   readonly step: (direction: 1 | -1) => void;
-  readonly say: (words: string) => void;
+  readonly announce: (label: string) => void;
 }
 
 const shapes = {
@@ -33,7 +33,7 @@ const shapes = {
   forth: 'M3 2 L11 8 L3 14 Z M12 2 H14 V14 H12 Z',
 };
 
-/** Plays a run that is over, as one plays a film: to its end, or to the next thing that broke. */
+/** Playback controls. Playback stops at the next violation or at the end of the run. */
 export class TransportBar {
   readonly element: HTMLElement;
   private readonly session: Session;
@@ -44,7 +44,7 @@ export class TransportBar {
   private readonly now = h('b', { class: 'transport-now' });
   private readonly rate = h('span', { class: 'quiet transport-rate' });
   private playing = false;
-  /** The playhead itself is selecting. */
+  /** True while the playhead, not the user, is changing the selection. */
   private moving = false;
   private turnedMs = 0;
 
@@ -57,7 +57,7 @@ export class TransportBar {
     this.element = h(
       'div',
       { class: 'transport', role: 'group', 'aria-label': t`Play the run` },
-      button(svg('path', { d: shapes.back }), t`Event before (,)`, () => this.step(-1)),
+      button(svg('path', { d: shapes.back }), t`Previous event (,)`, () => this.step(-1)),
       this.go,
       button(svg('path', { d: shapes.forth }), t`Next event (.)`, () => this.step(1)),
       this.now,
@@ -66,11 +66,11 @@ export class TransportBar {
     );
     let resting: ReturnType<typeof setTimeout> | undefined;
     session.onChange((change) => {
-      // Somebody wants to look at something else.
+      // Stop playback when the user selects something.
       if (change === 'selection' && this.playing && !this.moving) this.stop();
       else if (change === 'playhead' || change === 'selection') this.render();
       else if (change === 'window') {
-        // Nobody reads numbers that change in every frame of a zoom, and each change lays the page out anew.
+        // Debounce, because updating the numbers in every frame of a zoom would force relayouts.
         clearTimeout(resting);
         resting = setTimeout(() => this.render(), restMs);
       }
@@ -79,7 +79,7 @@ export class TransportBar {
   }
 
   toggle(): void {
-    // A lesson that hides what comes hides this, too.
+    // A lesson hides this bar along with future events. Ignore the shortcut then.
     if (!this.element.checkVisibility()) return;
     if (this.playing) this.pause();
     else this.play();
@@ -132,16 +132,16 @@ export class TransportBar {
     this.moving = false;
     if (came === null) return this.next();
     this.stop();
-    if (came === 'end') this.actions.say(t`The end of the run`);
+    if (came === 'end') this.actions.announce(t`The end of the run`);
     else {
       this.session.turnToViolation(came.violation);
       const broken = this.session.model.info.verdict.violations[came.violation];
-      this.actions.say(t`Stopped, for ${broken?.id ?? ''} broke: ${translatedMessage(broken)}`);
+      this.actions.announce(t`Stopped at a violation of ${broken?.id ?? ''}: ${translatedMessage(broken)}`);
     }
   }
 
   private speedChoice(): HTMLElement {
-    const options = speeds.map(({ name, words }) => h('option', { value: name }, translated(words)));
+    const options = speeds.map(({ name, label }) => h('option', { value: name }, translated(label)));
     const choice = h('select', { 'aria-label': t`Speed` }, ...options);
     choice.value = this.playhead.speed.name;
     choice.addEventListener('change', () => {
@@ -162,10 +162,10 @@ export class TransportBar {
     const selectedNs = selected < 0 ? window.startNs : (model.trace.timesNs[selected] as number);
     const nowNs = playheadNs < 0 ? selectedNs : playheadNs;
     const windowNs = window.endNs - window.startNs;
-    // More digits than the view can show would only flicker.
+    // Limit the precision to what the view resolves. More digits would flicker.
     this.now.textContent =
-      playheadNs < 0 ? momentText(Math.round(nowNs)) : tickText(nowNs, Math.min(1e8, windowNs / 100));
-    this.rate.textContent = t`${durationText(rateNs(this.playhead.speed, windowNs))} a second`;
+      playheadNs < 0 ? formatVirtualTime(Math.round(nowNs)) : tickText(nowNs, Math.min(1e8, windowNs / 100));
+    this.rate.textContent = t`${formatShortDuration(rateNs(this.playhead.speed, windowNs))} a second`;
   }
 }
 
@@ -186,14 +186,17 @@ function button(shape: SVGElement, label: string, act: () => void): HTMLButtonEl
   return element;
 }
 
-/** The inspector turns to another event no more often than this, and stays longer with one that matters. */
+/** The minimum wall time that playback keeps an event selected. Rare events stay selected longer. */
 const lookMsMin = 300;
 const lookMsOfRare = 1500;
-const telling: readonly RareSort[] = ['violation', 'crash', 'leader', 'fault', 'campaign', 'snapshot'];
-/** Where the view begins to move along. */
+const notableSorts: readonly RareSort[] = ['violation', 'crash', 'leader', 'fault', 'campaign', 'snapshot'];
+/** The fraction of the window at which the view starts to scroll. */
 const edge = 0.85;
 
-/** The moment that goes through a run that is over, and takes the selection and the view along. Knows no clock: it is told how much time has passed. */
+/**
+ * The playback position. It moves the selection and the view, and has no clock: the caller passes elapsed
+ * time.
+ */
 export class Playhead {
   speed: Speed = speeds[1] as Speed;
   private readonly session: Session;
@@ -206,7 +209,10 @@ export class Playhead {
     this.stops = stopsOf(session.model);
   }
 
-  /** From the selected event on if it is in view, else from where the view begins; after the end, from the beginning. */
+  /**
+   * Starts at the selected event if it is in view, or else at the window's start. At the end of the run,
+   * rewinds first.
+   */
   begin(): void {
     const { session } = this;
     const { model, selected, window } = session;
@@ -222,7 +228,10 @@ export class Playhead {
     session.play(atNs);
   }
 
-  /** What it came to: a violation, the end of the run, or neither yet. `glides`: the view moves along, instead of turning like a page. */
+  /**
+   * Advances playback. Returns the violation or the end that it reached, or null. `glides` scrolls smoothly
+   * instead of by pages.
+   */
   advance(elapsedMs: number, glides: boolean): Stop | 'end' | null {
     const { session } = this;
     const { durationNs } = session.model;
@@ -242,18 +251,18 @@ export class Playhead {
       return 'end';
     }
     this.lookMsLeft -= elapsedMs;
-    if (this.lookMsLeft <= 0) this.look();
+    if (this.lookMsLeft <= 0) this.selectNotable();
     return null;
   }
 
-  /** Rests on an event: the one that is being looked at, or the last one until now. */
+  /** Stops playback, leaving a recent event selected. */
   rest(): void {
     const { session } = this;
-    if (this.lookMsLeft <= 0 || session.selected < 0) this.look();
+    if (this.lookMsLeft <= 0 || session.selected < 0) this.selectNotable();
     session.play(-1);
   }
 
-  /** Who has moved the view elsewhere is left alone there. */
+  /** Scrolls to keep the playhead in view, unless the user has moved the view away from it. */
   private follow(beforeNs: number, atNs: number, glides: boolean): void {
     const { startNs, endNs } = this.session.window;
     const lengthNs = endNs - startNs;
@@ -263,14 +272,14 @@ export class Playhead {
     this.session.show({ startNs: from, endNs: from + lengthNs });
   }
 
-  /** Selects what mattered most since the last look, else the last event. */
-  private look(): void {
+  /** Selects the most important event since the previous call, or else the latest event. */
+  private selectNotable(): void {
     const { session } = this;
     const { rare } = session.model;
     const sinceNs = this.lookedNs;
     this.lookedNs = session.playheadNs;
     const events = rare.get(-1);
-    for (const sort of telling) {
+    for (const sort of notableSorts) {
       const index = events?.[sort];
       const at = index === undefined ? -1 : lowerBound(index.timesNs, session.playheadNs + 1) - 1;
       if (index === undefined || at < 0 || (index.timesNs[at] as number) <= sinceNs) continue;
@@ -283,7 +292,7 @@ export class Playhead {
     if (last >= 0) session.select(last);
   }
 
-  /** The last event until a moment that is more than a line of a log; -1 for none. */
+  /** Returns the last event up to `atNs`, skipping log lines, or -1. */
   private lastUpTo(atNs: number): number {
     const { trace } = this.session.model;
     let last = lowerBound(trace.timesNs, atNs + 1) - 1;
@@ -294,32 +303,32 @@ export class Playhead {
 
 interface Speed {
   readonly name: string;
-  readonly words: string;
-  /** How long what is shown takes; null: as long as it took in the run. */
+  readonly label: string;
+  /** The wall time to play through the visible window, or null for real time. */
   readonly viewSeconds: number | null;
 }
 
-/** Most are by what is shown: the nearer one looks, the slower time goes, so that a message is seen on its way. */
+/** Most speeds are relative to the window, so zooming in slows playback enough to see messages in flight. */
 export const speeds: readonly Speed[] = [
-  { name: 'slow', words: later('slow'), viewSeconds: 30 },
-  { name: 'usual', words: later('usual speed'), viewSeconds: 10 },
-  { name: 'fast', words: later('fast'), viewSeconds: 4 },
-  { name: 'real', words: later('real time'), viewSeconds: null },
+  { name: 'slow', label: translatable('slow'), viewSeconds: 30 },
+  { name: 'usual', label: translatable('normal speed'), viewSeconds: 10 },
+  { name: 'fast', label: translatable('fast'), viewSeconds: 4 },
+  { name: 'real', label: translatable('real time'), viewSeconds: null },
 ];
 
-/** Virtual nanoseconds a second. */
+/** Returns the playback rate in virtual nanoseconds per second. */
 function rateNs({ viewSeconds }: Speed, windowNs: number): number {
   return viewSeconds === null ? 1_000_000_000 : windowNs / viewSeconds;
 }
 
-/** A violation in the order of time: the event that shows it, and which one it is in the verdict. */
+/** A point where playback stops: a violation's event, and its index in the verdict. */
 interface Stop {
   readonly atNs: number;
   readonly event: number;
   readonly violation: number;
 }
 
-/** The event that a violation is shown by: the operation that can't be placed, else what the checker named; -1 for none. */
+/** Returns the event to select for a violation: its first operation, else its first evidence, else -1. */
 function violationEvent({ info, operations }: RunModel, at: number): number {
   const violation = info.verdict.violations[at];
   if (violation === undefined) return -1;

@@ -1,12 +1,15 @@
-/** What broke in a run, and the way to it. */
-import { momentText } from '../../sim/base/moment_text.ts';
+/** The banner that shows a run's violations. */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
-/** A strip with one violation at a time: the sentence, the explanation, and the way to it. Null for a run without one. */
+/**
+ * Shows one violation at a time, with its details and a button that jumps to it. Returns null if there are
+ * none.
+ */
 export function violationPanel(session: Session): HTMLElement | null {
   if (session.model.info.verdict.violations.length === 0) return null;
   const panel = h('section', { class: 'violation', 'aria-label': t`Violation` });
@@ -41,7 +44,7 @@ function content(session: Session): Child[] {
     h(
       'button',
       { type: 'button', class: 'strong', onclick: () => showViolation(session, at) },
-      t`Show it at ${momentText(Math.round(shown.atNs / 1e6) * 1e6)}`,
+      t`Show it at ${formatVirtualTime(Math.round(shown.atNs / 1e6) * 1e6)}`,
     ),
   ];
 }
@@ -67,7 +70,7 @@ function turner(session: Session, at: number, count: number): HTMLElement {
   return h(
     'div',
     { class: 'turner' },
-    turn(t`violation before`, '\u2039', at - 1),
+    turn(t`previous violation`, '\u2039', at - 1),
     h('span', {}, t`${at + 1} of ${count}`),
     turn(t`next violation`, '\u203a', at + 1),
   );
@@ -75,7 +78,7 @@ function turner(session: Session, at: number, count: number): HTMLElement {
 
 const beforeNs = 200_000_000;
 
-/** Zooms to the operation that can't be placed (else to the moment) and selects it. */
+/** Zooms to a violation's first operation, or else to its time, and selects the event. */
 export function showViolation(session: Session, at: number): void {
   const { model } = session;
   const violation = model.info.verdict.violations[at];
@@ -90,7 +93,7 @@ export function showViolation(session: Session, at: number): void {
     session.select(violation.evidence[0] ?? -1);
     return;
   }
-  // The operations it contradicts come into view, too, when they are near enough to be told apart.
+  // Also show the conflicting operations, if they are close enough in time.
   const near = concerned.filter((operation) => Math.abs(operation.startNs - illegal.startNs) < 2_000_000_000);
   const startNs = Math.min(...near.map((operation) => operation.startNs));
   const endNs = Math.max(

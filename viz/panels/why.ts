@@ -1,27 +1,27 @@
 /**
- * How a run came to break a promise, in sentences that each lead to their moment. Every sentence is a fact of the trace. They are chosen by the
- * ways in which promises break:
+ * Explains a violation as a list of trace events, each with a description. It recognizes these patterns:
  *
- *     something is forgotten    a member acknowledges an entry, crashes, and starts again without it
- *     something is not known    a member answers while others are ahead: it is cut off, or another one leads
- *     it is counted too early   an entry is committed while disks are still at work on it
- *     a leader lacks it         an entry is committed, and a member without it gets the votes
- *     a member is rebuilt       it goes wrong with what a crash, a fault of its disk or a snapshot has left it
- *     a watch hears wrongly     the change is made; the watch begins, or goes on after a break
- *     nobody leads              the last leader is gone, and the candidates get nowhere
- *     a lease changes hands     only a leader measures its time, and another one was elected
+ *     lost write      a member acknowledges an entry, crashes and restarts without it
+ *     stale read      a member responds while it lags, because of a partition or a newer leader
+ *     early commit    an entry is committed before it is durable on a quorum
+ *     missing entry   a member that lacks a committed entry is elected
+ *     bad recovery    a member misbehaves after a crash, a disk fault or a snapshot
+ *     wrong watch     a watch misses or misreports a change, for example after it resumes
+ *     no leader       the last leader is gone and no candidate wins
+ *     lease handover  a new leader takes over the tracking of lease expiry
  *
- * Where none is found, the last fault stands before the events that the checker names. Whether a fault was needed only `detcd shrink` can tell.
+ * If no pattern matches, it lists the last fault and the checker's evidence. Only `detcd shrink` can prove
+ * that a fault was necessary.
  */
-import { durationText } from '../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/base/moment_text.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
-import type { Change, Session } from '../drawing/session.ts';
+import type { SessionChange, Session } from '../drawing/session.ts';
 import { raftLogAt } from '../model/disk.ts';
-import { eventSentence } from '../model/event_words.ts';
+import { describeTraceEvent } from '../model/describe_event.ts';
 import { type MemberState, memberStateAt, Role } from '../model/members.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -34,27 +34,30 @@ import { hasEtcdClients } from '../model/lanes.ts';
 
 interface Cause {
   readonly event: number;
-  readonly words: string;
+  readonly description: string;
 }
 
-/** Of the operations and events that a checker names, and of the members that forgot something. */
-const toldMax = 3;
-/** So much time around a cause shows it with its messages. */
+/** The most operations, evidence events or members to list for one violation. */
+const listedMax = 3;
+/** The time window to show around a cause. */
 const aroundNs = 60_000_000;
 
-/** A part of the inspector, for the violation that is shown. It stays while one goes from cause to cause. */
+/**
+ * The inspector section that explains the current violation. It stays visible while one of its causes is
+ * selected.
+ */
 export function whyPanel(session: Session): HTMLElement {
   const { model } = session;
   const place = h('div', { class: 'why' });
   let causes: readonly Cause[] = [];
-  const step = ({ event, words }: Cause): HTMLElement => {
+  const step = ({ event, description }: Cause): HTMLElement => {
     const atNs = model.trace.timesNs[event] as number;
-    return jump(words, momentText(Math.round(atNs / 1e6) * 1e6), () => {
+    return jump(description, formatVirtualTime(Math.round(atNs / 1e6) * 1e6), () => {
       session.show(windowAround(atNs, atNs, model.durationNs, aroundNs));
       session.select(event);
     });
   };
-  const follow = (change: Change): void => {
+  const follow = (change: SessionChange): void => {
     if (change === 'violation') {
       causes = causesOf(model, model.info.verdict.violations[Math.max(0, session.violation)] as Violation);
       place.replaceChildren(section(t`What led to it`, ...causes.map(step)));
@@ -68,13 +71,13 @@ export function whyPanel(session: Session): HTMLElement {
   return place;
 }
 
-/** In the order of time. */
+/** Returns the events that explain a violation, in trace order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const { trace, flags } = model;
-  const operations = violation.operations.slice(0, toldMax).flatMap((id) => model.operations.byId(id) ?? []);
+  const operations = violation.operations.slice(0, listedMax).flatMap((id) => model.operations.byId(id) ?? []);
   const [illegal] = operations;
   const last = Math.max(lowerBound(trace.timesNs, violation.atNs + 1) - 1, illegal?.returnEvent ?? -1);
-  // What was forgotten before the operations began is not their story; without operations only the last crash is.
+  // Look for lost writes only after the first operation began or, without operations, from the last crash on.
   const first =
     operations.length > 0
       ? Math.min(...operations.map(({ invokeEvent }) => invokeEvent))
@@ -82,38 +85,38 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const isEtcd =
     model.members.length > 0 &&
     (model.members.length === model.machines.length || concernsEtcd(model, violation));
-  const stories = [
+  const explanations = [
     () => [
-      ...forgotten(model, first, last),
+      ...lostWrite(model, first, last),
       ...leaseHandedOver(model, violation, last),
-      ...(illegal === undefined ? [] : notKnown(model, illegal)),
+      ...(illegal === undefined ? [] : staleRead(model, illegal)),
     ],
-    ...[countedEarly, leaderLacks, watchMisled, leaderless, rebuilt].map(
-      (story) => () => story(model, violation, last),
+    ...[earlyCommit, missingEntry, wrongWatch, leaderless, badRecovery].map(
+      (explanation) => () => explanation(model, violation, last),
     ),
   ];
   const found = isEtcd
-    ? stories.reduce((told: Cause[], story) => (told.length > 0 ? told : story()), [])
+    ? explanations.reduce((previous: Cause[], explanation) => (previous.length > 0 ? previous : explanation()), [])
     : [];
   const fault = flags.findLast(({ kind, event }) => kind === 'fault' && event <= last);
   const causes = [
     ...(found.length > 0 || fault === undefined
       ? found
-      : [{ event: fault.event, words: t`The last fault before: ${translated(fault.words)}` }]),
-    ...operations.map((operation) => heard(model, operation)),
+      : [{ event: fault.event, description: t`The last preceding fault: ${translated(fault.label)}` }]),
+    ...operations.map((operation) => responseCause(model, operation)),
     ...violation.evidence
       .filter((event) => event >= 0 && event < trace.length)
       // The operations are listed above, at their responses.
       .filter(
         (event) => trace.kinds[event] !== Kind.invoke || !violation.operations.includes(trace.arg(event, 0)),
       )
-      .slice(0, toldMax)
+      .slice(0, listedMax)
       .map((event) => ({
         event,
-        words:
+        description:
           trace.kinds[event] === Kind.violation
-            ? t`A promise breaks: ${violation.id}`
-            : eventSentence(model, event),
+            ? t`Violation: ${violation.id}`
+            : describeTraceEvent(model, event),
       })),
   ];
   return causes
@@ -135,17 +138,17 @@ const nameOf = ({ info }: RunModel, lane: number): string =>
 const stateOf = ({ trace, lives, progress }: RunModel, lane: number, event: number): MemberState =>
   memberStateAt(trace, lives.get(lane), progress.get(lane), event);
 
-function heard(model: RunModel, { lane, words, result, invokeEvent, returnEvent }: Operation): Cause {
+function responseCause(model: RunModel, { lane, label: description, result, invokeEvent, returnEvent }: Operation): Cause {
   const name = nameOf(model, lane);
   if (returnEvent < 0)
-    return { event: invokeEvent, words: t`${name} asks: ${words}, and never hears an answer` };
+    return { event: invokeEvent, description: t`${name} sends ${description}, and never gets a response` };
   return {
     event: returnEvent,
-    words: t`${name} has its answer to ${words}: ${translated(result.replace(/^= /, ''))}`,
+    description: t`${name} gets the response to ${description}: ${translated(result.replace(/^= /, ''))}`,
   };
 }
 
-// --- something is forgotten
+// --- Lost write
 
 const appendResponse = messageTypeNames.indexOf('MsgAppResp');
 const [sendType, sendIndex, sendReject] = ['type', 'index', 'reject'].map((name) =>
@@ -156,11 +159,13 @@ const [recoveredEntries, recoveredSnapshot] = [
   argument('recovered', 'snapshot'),
 ];
 
-/** The last starts between two events at which a member lacked an entry that it had acknowledged. */
-function forgotten(model: RunModel, first: number, last: number): Cause[] {
+/**
+ * Explains the latest restarts between two events at which a member lacked an entry that it had acknowledged.
+ */
+function lostWrite(model: RunModel, first: number, last: number): Cause[] {
   const { trace } = model;
   const crashes = eventsOf(trace, 'crash');
-  const stories = [...eventsOf(trace, 'recovered')].flatMap((start) => {
+  const explanations = [...eventsOf(trace, 'recovered')].flatMap((start) => {
     const lane = trace.lanes[start] as number;
     const crash = crashes.findLast((event) => event < start && trace.lanes[event] === lane);
     if (start < first || start > last || crash === undefined) return [];
@@ -175,20 +180,20 @@ function forgotten(model: RunModel, first: number, last: number): Cause[] {
       [
         {
           event: ack,
-          words: isEarly
+          description: isEarly
             ? t`${name} acknowledges entry ${index} before its disk has it`
             : t`${name} acknowledges entry ${index}`,
         },
-        { event: crash, words: t`${name} crashes` },
-        { event: start, words: t`${name} starts again, without entry ${index}` },
+        { event: crash, description: t`${name} crashes` },
+        { event: start, description: t`${name} starts again, without entry ${index}` },
         ...electedWithout(model, start, last, index),
       ],
     ];
   });
-  return stories.slice(-toldMax).flat();
+  return explanations.slice(-listedMax).flat();
 }
 
-/** The next leader, if it lacks the entry too: then that is lost for good. */
+/** Returns the next election if its winner also lacks the entry, which is then lost permanently. */
 function electedWithout(model: RunModel, start: number, last: number, index: number): Cause[] {
   const { trace } = model;
   const event = eventsOf(trace, 'role').find((each) => each > start && trace.arg(each, 0) === Role.leader);
@@ -196,11 +201,11 @@ function electedWithout(model: RunModel, start: number, last: number, index: num
   const [lane, term] = [trace.lanes[event] as number, trace.arg(event, argument('role', 'term'))];
   const end = raftLogAt(model, lane, event).find((entry) => entry.term < term)?.index ?? Infinity;
   return end < index
-    ? [{ event, words: t`${nameOf(model, lane)} is elected, though its log ends before entry ${index}` }]
+    ? [{ event, description: t`${nameOf(model, lane)} is elected, though its log ends before entry ${index}` }]
     : [];
 }
 
-/** The first message from an append on, and before `end`, by which the member says that it has an entry; -1 for none. */
+/** Returns the member's first acknowledgement of `index` in the event range [append, end), or -1. */
 function acknowledgement({ trace }: RunModel, append: number, end: number, index: number): number {
   for (let event = append; event < end; event++) {
     if (trace.kinds[event] !== Kind.send || trace.lanes[event] !== trace.lanes[append]) continue;
@@ -210,44 +215,44 @@ function acknowledgement({ trace }: RunModel, append: number, end: number, index
   return -1;
 }
 
-// --- something is not known
+// --- Stale read
 
 const responseOperation = argument('responseSend', 'operation');
 
-/** Why the member that answered an operation was behind, if it was. */
-function notKnown(model: RunModel, { id, invokeEvent, returnEvent }: Operation): Cause[] {
+/** Explains why the member that responded to an operation was lagging, if it was. */
+function staleRead(model: RunModel, { id, invokeEvent, returnEvent }: Operation): Cause[] {
   const { trace, members } = model;
-  let answer = returnEvent;
-  const isAnswer = (): boolean =>
-    trace.kinds[answer] === Kind.responseSend && trace.arg(answer, responseOperation) === id;
-  while (answer > invokeEvent && !isAnswer()) answer--;
-  if (answer <= invokeEvent) return [];
-  const lane = trace.lanes[answer] as number;
-  const [name, own] = [nameOf(model, lane), stateOf(model, lane, answer)];
-  // What was committed while the operation was under way it need not know.
+  let response = returnEvent;
+  const isResponse = (): boolean =>
+    trace.kinds[response] === Kind.responseSend && trace.arg(response, responseOperation) === id;
+  while (response > invokeEvent && !isResponse()) response--;
+  if (response <= invokeEvent) return [];
+  const lane = trace.lanes[response] as number;
+  const [name, own] = [nameOf(model, lane), stateOf(model, lane, response)];
+  // The response need not reflect entries committed after the operation began.
   const others = members.map((member) => ({ lane: member.id, ...stateOf(model, member.id, invokeEvent) }));
   const commit = Math.max(...others.map((other) => other.commit));
   if (own.applied >= commit) return [];
   const believes = own.role?.role === Role.leader ? t`, still as leader of term ${own.role.term}` : '';
   const causes = [
     {
-      event: answer,
-      words: t`${name} answers${believes}. It has applied ${own.applied} entries, but ${commit} are committed`,
+      event: response,
+      description: t`${name} responds${believes}. It has applied ${own.applied} entries, but ${commit} are committed`,
     },
   ];
-  causes.push(...cutAt(model, answer));
+  causes.push(...cutAt(model, response));
   const newer = others.find(({ role }) => role?.role === Role.leader && role.term > (own.role?.term ?? 0));
   const elected = eventsOf(trace, 'role').findLast(
     (event) => event < invokeEvent && trace.lanes[event] === newer?.lane,
   );
   if (elected !== undefined)
-    causes.push({ event: elected, words: t`${eventSentence(model, elected)}, and ${name} does not know it` });
+    causes.push({ event: elected, description: t`${describeTraceEvent(model, elected)}, and ${name} does not know it` });
   return causes;
 }
 
-// --- what the other stories ask of a run
+// --- Helpers for the remaining patterns
 
-/** The last event of a kind, up to one, for which `where` holds; -1 for none. */
+/** Returns the last event of a kind, up to `upTo`, that satisfies `where`, or -1. */
 function lastOf(
   { trace }: RunModel,
   kind: KindName,
@@ -261,15 +266,15 @@ const onLane =
   ({ trace }: RunModel, lane: number) =>
   (event: number): boolean =>
     trace.lanes[event] === lane;
-const whoAt = (model: RunModel, event: number): string => nameOf(model, model.trace.lanes[event] as number);
+const laneNameAt = (model: RunModel, event: number): string => nameOf(model, model.trace.lanes[event] as number);
 const isElected =
   ({ trace }: RunModel) =>
   (event: number): boolean =>
     trace.arg(event, 0) === Role.leader;
 
-/** None for an event that was not found. */
-const cause = (event: number, words: (event: number) => string): Cause[] =>
-  event < 0 ? [] : [{ event, words: words(event) }];
+/** Returns a list of one cause, or an empty list if `event` is -1. */
+const cause = (event: number, description: (event: number) => string): Cause[] =>
+  event < 0 ? [] : [{ event, description: description(event) }];
 
 /** A message and all messages nested in its fields. */
 function partsOf(field: MessageField): StructuredMessage[] {
@@ -290,24 +295,24 @@ function commitOf({ trace }: RunModel, { fields }: Violation): { index: number; 
   return { index, commit: eventsOf(trace, 'commit').find((event) => trace.arg(event, 0) >= index) ?? -1 };
 }
 
-/** The cut that holds at an event, told at its beginning. */
+/** Returns the start of the partition that is active at an event, if any. */
 function cutAt({ trace, cuts, flags }: RunModel, event: number): Cause[] {
   const atNs = trace.timesNs[event] as number;
   const cut = cuts.find(({ startNs, endNs }) => startNs <= atNs && atNs <= endNs);
   const flag = flags.find((each) => each.kind === 'fault' && each.atNs === cut?.startNs);
-  return cause(flag?.event ?? -1, () => t`The network is cut: ${translated(cut?.words ?? '')}`);
+  return cause(flag?.event ?? -1, () => t`The network is partitioned: ${translated(cut?.label ?? '')}`);
 }
 
-// --- it is counted too early
+// --- Early commit
 
-function countedEarly(model: RunModel, violation: Violation): Cause[] {
+function earlyCommit(model: RunModel, violation: Violation): Cause[] {
   const { trace, members } = model;
   const { index, commit } = commitOf(model, violation);
   if (commit < 0 || violation.messageId !== 'raft/commit-without-quorum') return [];
   const entryAt = (lane: number, event: number) =>
     raftLogAt(model, lane, event, 1000).find((entry) => entry.index === index);
   const early = members.flatMap(({ id, name }) => {
-    // The rows of one input come in no order of cause: a leader's append may stand behind its commit.
+    // Events from one input are not in causal order: a leader's append may be recorded after its commit.
     const entry =
       entryAt(id, commit) ??
       entryAt(id, lowerBound(trace.timesNs, (trace.timesNs[commit] as number) + 1) - 1);
@@ -321,18 +326,18 @@ function countedEarly(model: RunModel, violation: Violation): Cause[] {
     return cause(ack, () =>
       durable === undefined
         ? t`${name} acknowledges entry ${index} before its disk has it`
-        : t`${name} acknowledges entry ${index} while its disk still has ${durationText((trace.timesNs[durable] as number) - (trace.timesNs[ack] as number))} to go`,
+        : t`${name} acknowledges entry ${index} while its disk still has ${formatShortDuration((trace.timesNs[durable] as number) - (trace.timesNs[ack] as number))} to go`,
     );
   });
   return [
-    ...early.slice(0, toldMax),
-    ...cause(commit, () => t`${whoAt(model, commit)} counts entry ${index} as committed`),
+    ...early.slice(0, listedMax),
+    ...cause(commit, () => t`${laneNameAt(model, commit)} counts entry ${index} as committed`),
   ];
 }
 
-// --- a leader lacks it
+// --- Missing entry
 
-function leaderLacks(model: RunModel, violation: Violation, last: number): Cause[] {
+function missingEntry(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace } = model;
   const { index, commit } = commitOf(model, violation);
   const lane = blamed(model, violation);
@@ -353,16 +358,19 @@ function leaderLacks(model: RunModel, violation: Violation, last: number): Cause
   );
   return [
     ...cutAt(model, commit),
-    { event: commit, words: t`${whoAt(model, commit)} counts entry ${index} as committed` },
-    ...[...votes].slice(0, toldMax).map((event) => ({ event, words: eventSentence(model, event) })),
-    { event: elected, words: t`${name} is elected for term ${term}, without that entry` },
+    { event: commit, description: t`${laneNameAt(model, commit)} counts entry ${index} as committed` },
+    ...[...votes].slice(0, listedMax).map((event) => ({ event, description: describeTraceEvent(model, event) })),
+    { event: elected, description: t`${name} is elected for term ${term}, without that entry` },
   ];
 }
 
-// --- a member is rebuilt
+// --- Bad recovery
 
-/** What the member's state was last made of: its disk after a crash, a leader's snapshot, or both. */
-function rebuilt(model: RunModel, violation: Violation, last: number): Cause[] {
+/**
+ * Explains where the blamed member's state last came from: its disk after a crash, a leader's snapshot, or
+ * both.
+ */
+function badRecovery(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace } = model;
   const lane = blamed(model, violation);
   const [name, isOwn] = [nameOf(model, lane), onLane(model, lane)];
@@ -373,27 +381,27 @@ function rebuilt(model: RunModel, violation: Violation, last: number): Cause[] {
   const since = (kind: KindName): Cause[] =>
     cause(
       lastOf(model, kind, last, (event) => event > lifeBefore && isOwn(event)),
-      (event) => eventSentence(model, event),
+      (event) => describeTraceEvent(model, event),
     );
   const lost = crash > stop ? trace.arg(crash, argument('crash', 'droppedSectors')) : 0;
-  const story = [
+  const explanation = [
     ...since('diskFault'),
     ...since('snapshotInstalled'),
     ...cause(end, () =>
       stop > crash
-        ? eventSentence(model, stop)
+        ? describeTraceEvent(model, stop)
         : lost > 0
           ? t`${name} crashes, and ${lost} sectors that it had written are lost`
           : t`${name} crashes`,
     ),
     ...cause(boot, () => t`${name} starts again, from what its disk has`),
   ];
-  return story.length === 0 ? [] : [...story, ...since('failed')];
+  return explanation.length === 0 ? [] : [...explanation, ...since('failed')];
 }
 
-// --- a watch hears wrongly
+// --- Wrong watch
 
-function watchMisled(model: RunModel, violation: Violation, last: number): Cause[] {
+function wrongWatch(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, operations } = model;
   const parts = partsOf(violation);
   const fields =
@@ -401,11 +409,11 @@ function watchMisled(model: RunModel, violation: Violation, last: number): Cause
   const { id, watch = id, client } = fields;
   if (typeof watch !== 'number' || typeof client !== 'string') return [];
   const news = eventsOf(trace, 'watched').filter(
-    (event) => event <= last && trace.arg(event, 0) === watch && whoAt(model, event) === client,
+    (event) => event <= last && trace.arg(event, 0) === watch && laneNameAt(model, event) === client,
   );
   const [opened] = news;
   if (opened === undefined) return [];
-  // The change that is missed, or heard of wrongly, is named last.
+  // The violation names the missed or misreported change last.
   const revision = Number(
     parts.findLast(({ messageId }) => messageId === 'watch/change')?.fields['revision'],
   );
@@ -415,19 +423,19 @@ function watchMisled(model: RunModel, violation: Violation, last: number): Cause
   const since = (kind: KindName, where: (event: number) => boolean = () => true): number =>
     lastOf(model, kind, last, (event) => event > made && made >= 0 && where(event));
   const isCompaction = (event: number): boolean =>
-    operations.byId(trace.arg(event, 0))?.words.startsWith('compact') === true;
+    operations.byId(trace.arg(event, 0))?.label.startsWith('compact') === true;
   return [
-    ...cause(made, () => t`The change of revision ${revision} is made, first on ${whoAt(model, made)}`),
+    ...cause(made, () => t`The change of revision ${revision} is made, first on ${laneNameAt(model, made)}`),
     ...cause(opened, () => t`${client} begins watch ${watch}`),
-    ...cause(since('return', isCompaction), (event) => eventSentence(model, event)),
-    ...cause(since('crash'), (event) => t`${whoAt(model, event)} crashes`),
-    ...cause(since('snapshotInstalled'), (event) => eventSentence(model, event)),
-    ...cause(resumed, () => t`Watch ${watch} goes on over a new connection`),
-    ...cause(news.at(-1) ?? -1, (event) => eventSentence(model, event)),
+    ...cause(since('return', isCompaction), (event) => describeTraceEvent(model, event)),
+    ...cause(since('crash'), (event) => t`${laneNameAt(model, event)} crashes`),
+    ...cause(since('snapshotInstalled'), (event) => describeTraceEvent(model, event)),
+    ...cause(resumed, () => t`Watch ${watch} resumes on a new connection`),
+    ...cause(news.at(-1) ?? -1, (event) => describeTraceEvent(model, event)),
   ];
 }
 
-// --- nobody leads
+// --- No leader
 
 function leaderless(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, flags } = model;
@@ -448,16 +456,16 @@ function leaderless(model: RunModel, violation: Violation, last: number): Cause[
   );
   const fault = flags.findLast(({ kind, event }) => kind === 'fault' && event <= last);
   return [
-    ...cause(gone, () => t`${nameOf(model, lane)}, the last leader, leads no more`),
-    ...cause(fault?.event ?? -1, () => t`The last fault before: ${translated(fault?.words ?? '')}`),
+    ...cause(gone, () => t`${nameOf(model, lane)}, the last leader, stops leading`),
+    ...cause(fault?.event ?? -1, () => t`The last preceding fault: ${translated(fault?.label ?? '')}`),
     ...cause(
       tries[0] ?? -1,
-      (event) => t`${whoAt(model, event)} tries to become leader. From here on nobody wins an election`,
+      (event) => t`${laneNameAt(model, event)} campaigns. From here on no candidate wins an election`,
     ),
   ];
 }
 
-// --- a lease changes hands
+// --- Lease handover
 
 function leaseHandedOver(model: RunModel, { id }: Violation, last: number): Cause[] {
   const elected = lastOf(model, 'role', last, isElected(model));
@@ -469,10 +477,10 @@ function leaseHandedOver(model: RunModel, { id }: Violation, last: number): Caus
   return [
     ...cutAt(model, elected),
     ...cause(since('crash'), () => t`${nameOf(model, lane)} crashes`),
-    ...[since('pause'), since('resume')].flatMap((event) => cause(event, () => eventSentence(model, event))),
+    ...[since('pause'), since('resume')].flatMap((event) => cause(event, () => describeTraceEvent(model, event))),
     {
       event: elected,
-      words: t`${whoAt(model, elected)} leads after ${nameOf(model, lane)}. From now on its clock measures the leases`,
+      description: t`${laneNameAt(model, elected)} leads after ${nameOf(model, lane)}. From now on its clock measures the leases`,
     },
   ];
 }

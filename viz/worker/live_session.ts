@@ -1,4 +1,4 @@
-/** A live run, as the worker keeps it. */
+/** The worker's side of a live run. */
 import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
@@ -9,12 +9,12 @@ import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_
 import { requestOf, SpecError } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
-/** A step goes over so many events of the scheduler that leave no trace, such as polls, before it gives up. */
+/** `step` gives up after this many scheduler events that add nothing to the trace, such as polls. */
 const stepEventsMax = 100_000;
 
 /**
- * A run that stands still until it is told to go on, and takes what a person does as one more intervention of its list. What it
- * has done until any moment is the run of its seed and that list: `finish` runs it so.
+ * A run that advances only on request, and appends the user's actions to its fault schedule. The seed and
+ * that schedule always determine the run so far, which is how `finish` replays it.
  */
 export class LiveSession {
   private readonly request: RunRequest;
@@ -34,7 +34,7 @@ export class LiveSession {
       throw new SpecError(
         msg(
           'viewer/fork-too-late',
-          'expected a time until the load ends at {endSeconds} s, got {seconds} s',
+          'expected a time before the workload ends at {endSeconds} s, got {seconds} s',
           { endSeconds: this.endNs / 1e9, seconds: fork.atNs / 1e9 },
         ),
       );
@@ -43,14 +43,14 @@ export class LiveSession {
     if (fork !== null) this.leave(fork);
   }
 
-  /** Comes to the fork's time, everything before it as it was. */
+  /** Replays the parent run up to the fork point. */
   private leave({ atNs, rest, recorded }: ForkPoint): void {
     this.goTo(atNs - 1);
     if (this.nowNs < atNs - 1)
       throw new SpecError(
         msg(
           'viewer/fork-after-violation',
-          'a fork at {at} ns: something broke, and the load ended at {end} ns',
+          'cannot fork at {at} ns: a violation ended the workload at {end} ns',
           { at: atNs, end: this.nowNs },
         ),
       );
@@ -62,7 +62,7 @@ export class LiveSession {
     const goalNs = Math.min(this.endNs, Math.floor(toNs));
     if (goalNs <= this.nowNs) return;
     this.nowNs = this.run.runUntil(goalNs);
-    // Where something broke, the load ends shortly after.
+    // A violation ends the workload early.
     this.over = this.nowNs < goalNs || this.nowNs >= this.endNs;
   }
 
@@ -71,7 +71,7 @@ export class LiveSession {
     return this.state(0);
   }
 
-  /** Goes on until the trace has one more event, at least. */
+  /** Advances until the trace has at least one more event. */
   step(): LiveState {
     const { trace } = this.run;
     const before = trace.length;
@@ -80,25 +80,27 @@ export class LiveSession {
     return this.state(0);
   }
 
-  /** The next nanosecond is the first that nobody has seen: what is done by hand comes before anything else then. */
+  /**
+   * Injects the actions at the next nanosecond, which the viewer has not seen yet, before its other events.
+   */
   act(actions: readonly FaultAction[]): LiveState {
     if (this.over) return this.state(0);
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));
     const before = this.run.faultSchedule.length;
-    this.run.scheduleInterventions(list);
+    this.run.scheduleFaults(list);
     this.goTo(atNs);
     return this.state(this.run.faultSchedule.length - before);
   }
 
   /**
-   * The run until now, with the list of all that was done: healed and judged. It is run anew from its beginning, and must come to
-   * the same events.
+   * Replays the run so far from its seed and fault schedule, and adds the recovery phase and the verdict.
+   * Throws if the replay diverges.
    */
   finish(): RunFile {
     const { trace } = this.run;
     const durationMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
-    // A run's end is a whole millisecond: this one goes on to it first.
+    // A run's duration is a whole number of milliseconds, so advance to the next one first.
     this.goTo(durationMs * nsPerMs);
     const faultSchedule = [...this.run.faultSchedule];
     const file = runScenario({ ...this.request, durationMs, faultSchedule });
@@ -107,7 +109,7 @@ export class LiveSession {
       throw new MessageError(
         msg(
           'viewer/replay-diverged',
-          'the run does not come to the same events again: this is a mistake of the program',
+          'the replay diverged from the live run: this is a determinism bug',
         ),
       );
     return file;
@@ -117,7 +119,7 @@ export class LiveSession {
     return {
       type: 'state',
       slice: this.cutter.next(),
-      info: this.run.soFar(),
+      info: this.run.infoSoFar(),
       nowNs: this.nowNs,
       over: this.over,
       done,
@@ -127,7 +129,7 @@ export class LiveSession {
 
 const utf8 = new TextEncoder();
 
-/** Cuts what a growing trace has had since the last cut. */
+/** Extracts the events added to a growing trace since the previous call. */
 class SliceCutter {
   private events = 0;
   private argumentsSent = 0;

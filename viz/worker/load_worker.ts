@@ -1,4 +1,4 @@
-/** Reads one trace file beside the page, so that the page can paint and answer meanwhile; then it ends. */
+/** A worker that parses one trace file off the main thread, and then exits. */
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { columnsOf } from '../model/build_columns.ts';
 import { buffersOf, type LoadMessage, type LoadRequest, unpack } from '../model/load_protocol.ts';
@@ -6,9 +6,9 @@ import { messageOfError } from '../../sim/base/message.ts';
 
 const scope = self as unknown as DedicatedWorkerGlobalScope;
 
-/** From here on verifying a file takes longer than a frame. */
+/** Files of at least this size take longer than a frame to verify. */
 const longBytesMin = 2_000_000;
-/** By then the first picture is drawn, and needs the cores no longer. */
+/** Delay verification until the first frame has been drawn, so that the two do not compete for CPU. */
 const verifiesAfterMs = 500;
 
 function post(message: LoadMessage, transfer: Transferable[] = []): void {
@@ -16,9 +16,9 @@ function post(message: LoadMessage, transfer: Transferable[] = []): void {
 }
 
 async function load({ bytes, mayVerifyLate }: LoadRequest): Promise<void> {
-  post({ type: 'progress', words: 'unpacking' });
+  post({ type: 'progress', status: 'unpacking' });
   const raw = await unpack(bytes);
-  post({ type: 'progress', words: 'reading' });
+  post({ type: 'progress', status: 'reading' });
   if (looksLikeLines(raw)) {
     // This reader is fetched only for such a file.
     const { readJsonLines } = await import('../model/read_on_page.ts');
@@ -29,13 +29,13 @@ async function load({ bytes, mayVerifyLate }: LoadRequest): Promise<void> {
     handOver(decodeColumns(raw, false));
     await new Promise((done) => setTimeout(done, verifiesAfterMs));
   } finally {
-    // Also of a file that could not be read: its checksums tell best where the damage is.
+    // Verify even if parsing failed, because a checksum error locates the damage more precisely.
     decodeColumns(raw);
   }
 }
 
 function handOver({ info, columns: trace }: ReturnType<typeof decodeColumns>): void {
-  post({ type: 'progress', words: 'linking events' });
+  post({ type: 'progress', status: 'linking events' });
   const columns = columnsOf(info, trace);
   post({ type: 'columns', columns }, buffersOf(columns));
 }

@@ -1,6 +1,7 @@
 /**
- * The scenario of `detcd view ./FILE`. The command bundles the file as CommonJS, without detcd, and has the worker
- * import it first. It must use the worker's copy of detcd, because services and the runner share classes and state.
+ * The scenario of `detcd view ./FILE`. The command bundles the file as CommonJS, without detcd, and has the
+ * worker import it first. It must use the worker's copy of detcd, because services and the runner share
+ * classes and state.
  */
 import * as workloads from '../../scenarios/api.ts';
 import * as checkers from '../../sim/api/checkers.ts';

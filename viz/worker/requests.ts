@@ -1,12 +1,12 @@
 /**
- * What the page asks of the simulator, apart from live runs: a run, the nearest one that passes, the list of scenarios, the known bugs. What
- * comes from a link is a person's input: it is checked, and a mistake is answered in a sentence.
+ * Handles the viewer's requests other than live runs: a full run, the nearest passing run, the scenario list
+ * and the known bugs. Values from URLs are untrusted, so they are validated here.
  */
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
-import type { BugScript } from '../../scenarios/bugs/planted_bug.ts';
+import type { BugScript } from '../../scenarios/bugs/injected_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
 import { allScenarios, findScenario } from '../../scenarios/catalogue.ts';
-import { findingText, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
+import { describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
@@ -27,22 +27,25 @@ import { faultsOf } from '../../sim/faults/registry.ts';
 import { layoutOf } from '../../sim/run/layout.ts';
 import { loadOwnScenarios } from './own_scenario.ts';
 
-/** What is wrong with a link or a form, in a sentence for people. */
+/** A user-facing error about invalid input from a URL or a form. */
 export class SpecError extends MessageError {
   override readonly name = 'SpecError';
 }
 
-/** What the page offers. `detcd view ./my-system.ts` has the worker load a person's own scenario first. */
-export const stories = [...loadOwnScenarios(), ...allScenarios];
+/** The scenarios that the viewer offers. The user's own, from `detcd view ./my-system.ts`, comes first. */
+export const viewerScenarios = [...loadOwnScenarios(), ...allScenarios];
 
 const durationMsMin = 1;
 
-/** The simulator's request for what a link or a branch says. Throws SpecError, or UsageError for a list that can't be applied. */
+/**
+ * Validates a spec and converts it to a run request. Throws SpecError, or UsageError for an invalid fault
+ * schedule.
+ */
 export function requestOf(spec: RunSpec): RunRequest {
   const { scenario: name, seed, options, faultSchedule } = spec;
-  const scenario = stories.find((each) => each.name === name) ?? findScenario(name);
+  const scenario = viewerScenarios.find((each) => each.name === name) ?? findScenario(name);
   if (scenario === undefined) {
-    const known = stories.map((each) => each.name).join(', ');
+    const known = viewerScenarios.map((each) => each.name).join(', ');
     throw new SpecError(
       msg('viewer/unknown-scenario', 'there is no scenario "{name}"; there are these:\n{known}', {
         name,
@@ -54,7 +57,7 @@ export function requestOf(spec: RunSpec): RunRequest {
     throw new SpecError(msg('viewer/invalid-seed', 'seed: expected a whole number, got "{seed}"', { seed }));
   const bugs = (options.bugs ?? []).map((bug) => {
     if (Object.values(scenario.machines).some((service) => service.bugs?.includes(bug))) return bug;
-    throw new SpecError(msg('viewer/unknown-bug', 'there is no planted bug "{bug}"', { bug }));
+    throw new SpecError(msg('viewer/unknown-bug', 'there is no injectable bug "{bug}"', { bug }));
   });
   checkRange(options, 'members', 1, machinesMax);
   checkRange(options, 'clients', Math.min(1, scenario.clients), clientsMax);
@@ -120,49 +123,51 @@ function checkedLoad(load: NonNullable<LiveOptions['load']>): NonNullable<LiveOp
   return load;
 }
 
-interface Nearest {
+interface NearestPassingRun {
   readonly file: RunFile;
-  /** The intervention (from 0) that it does without; -1: the planted bugs. */
+  /** The index of the removed fault, or -1 if the injected bugs were removed. */
   readonly without: number;
 }
 
 /**
- * The run with one intervention fewer that passes and differs last: those that were done last are left out first. Notes and goals
- * change nothing and stay, and so does what was done after the first guarantee had broken. If none passes, or `late` says that it takes
- * too long, the run without its planted bugs. Null if that does not pass either.
+ * Finds a passing run by removing one fault, trying the latest first so that the runs diverge as late as
+ * possible. Notes, goals and faults after the first violation are not candidates.
+ *
+ * If none passes, or `late` returns true, tries the run without its injected bugs. Returns null if that fails
+ * too.
  */
 export function nearestPassing(
   { spec, brokenNs }: Pick<NearestRequest, 'spec' | 'brokenNs'>,
   tried: (runs: number, of: number) => void,
   late: () => boolean,
-): Nearest | null {
+): NearestPassingRun | null {
   const { faultSchedule, options } = spec;
   const places = [...faultSchedule.keys()].reverse().filter((at) => {
     const each = faultSchedule[at] as ScheduledFault;
     return !isAnnotation(each) && each.atNs <= brokenNs;
   });
-  const planted = (options.bugs ?? []).length > 0;
-  const count = places.length + (planted ? 1 : 0);
+  const hasBugs = (options.bugs ?? []).length > 0;
+  const count = places.length + (hasBugs ? 1 : 0);
   for (const [runs, without] of places.entries()) {
     if (late()) break;
     tried(runs, count);
     const file = runScenario(requestOf({ ...spec, faultSchedule: faultSchedule.toSpliced(without, 1) }));
     if (file.info.verdict.passed) return { file, without };
   }
-  if (!planted) return null;
+  if (!hasBugs) return null;
   tried(count - 1, count);
   const file = runScenario(requestOf({ ...spec, options: { ...options, bugs: [] } }));
   return file.info.verdict.passed ? { file, without: -1 } : null;
 }
 
-/** What the page is told of a scenario. */
+/** Returns a scenario's catalogue entry for the viewer. */
 export function entryOf(scenario: CompleteScenario): CatalogueEntry {
   const { name, description, clients, durationMs, links, windDownMs } = scenario;
   const { primary, groups } = layoutOf(scenario);
   const { service } = primary;
   return {
     name,
-    sentence: description,
+    description,
     members: primary.members.length,
     clients,
     durationMs,
@@ -171,7 +176,7 @@ export function entryOf(scenario: CompleteScenario): CatalogueEntry {
   };
 }
 
-/** The known bugs, as `detcd bugs` tells of them. */
+/** Returns the known bugs, as `detcd bugs` lists them. */
 export function galleryForPage(): Gallery {
   const exhibits = gallery();
   return {
@@ -179,7 +184,7 @@ export function galleryForPage(): Gallery {
     exhibits: exhibits.map(({ bug, finding }) => ({
       ...bug,
       script: bug.script === null ? null : exhibitScript(bug.script),
-      chance: finding === undefined ? null : findingText(finding),
+      randomSearch: finding === undefined ? null : describeSearchResult(finding),
     })),
     missing: missingBugs.map(({ code, title, why }) => ({ code, title, why })),
     totals: galleryTotals(exhibits),

@@ -1,21 +1,24 @@
-/** Runs scenarios in the browser: the same code, so the same digests, as the command line. One worker has one live run at most. */
+/**
+ * Runs scenarios in the browser, with the same code and digests as the CLI. A worker hosts at most one live
+ * run.
+ */
 import { runScenario } from '../../sim/run/run.ts';
 import { unlisted } from '../../scenarios/catalogue.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { buffersOf } from '../model/load_protocol.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
-import { MemberLooks } from './member_look.ts';
-import { entryOf, galleryForPage, nearestPassing, requestOf, stories } from './requests.ts';
+import { MemberInspector } from './inspect_member.ts';
+import { entryOf, galleryForPage, nearestPassing, requestOf, viewerScenarios } from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
-/** Nobody waits longer for a run to compare with. */
+/** The wall time limit for finding the nearest passing run. */
 const nearestMsMax = 15_000;
 
 const scope = self as unknown as DedicatedWorkerGlobalScope;
 let live: LiveSession | null = null;
-const looks = new MemberLooks();
+const inspector = new MemberInspector();
 let preparing = false;
 
 function post(message: WorkerMessage, transfer: Transferable[] = []): void {
@@ -24,17 +27,17 @@ function post(message: WorkerMessage, transfer: Transferable[] = []): void {
 
 scope.addEventListener('message', ({ data }: MessageEvent<WorkerRequest>) => {
   try {
-    answer(data);
+    handle(data);
   } catch (error) {
-    // A link is a person's input: what is wrong with it is said in a sentence.
+    // Report the error to the user, because it is usually caused by an invalid URL.
     post({ type: 'error', error: messageOfError(error) });
   }
 });
 
-function answer(request: WorkerRequest): void {
+function handle(request: WorkerRequest): void {
   switch (request.type) {
     case 'catalogue':
-      post({ type: 'catalogue', scenarios: stories.map(entryOf), unlisted: unlisted.map(entryOf) });
+      post({ type: 'catalogue', scenarios: viewerScenarios.map(entryOf), unlisted: unlisted.map(entryOf) });
       return;
     case 'gallery':
       post(galleryForPage());
@@ -54,7 +57,7 @@ function answer(request: WorkerRequest): void {
       );
       if (found === null)
         throw new MessageError(
-          msg('viewer/no-passing-run', 'no run that passes was found by leaving one thing out'),
+          msg('viewer/no-passing-run', 'no passing run was found by removing one fault or the injected bugs'),
         );
       const bytes = encodeRunFile(found.file);
       post({ type: 'nearest', bytes, without: found.without }, [bytes.buffer]);
@@ -62,33 +65,33 @@ function answer(request: WorkerRequest): void {
     }
     case 'live':
       live = new LiveSession(request.spec, request.fork ?? null);
-      tell(live.advance(request.toNs));
+      postState(live.advance(request.toNs));
       return;
     case 'advance':
-      tell(opened().advance(request.toNs));
+      postState(opened().advance(request.toNs));
       return;
     case 'step':
-      tell(opened().step());
+      postState(opened().step());
       return;
     case 'act':
-      tell(opened().act(request.actions));
+      postState(opened().act(request.actions));
       return;
     case 'look':
-      post(looks.look(request));
+      post(inspector.inspect(request));
       prepare();
       return;
     case 'finish':
-      give(opened().finish());
+      postResult(opened().finish());
   }
 }
 
-/** Between questions: the next one shall be answered quicker. */
+/** Builds keyframes between requests, to speed up the next inspection. */
 function prepare(): void {
   if (preparing) return;
   preparing = true;
   setTimeout(() => {
     preparing = false;
-    if (looks.prepare()) prepare();
+    if (inspector.prepare()) prepare();
   }, 0);
 }
 
@@ -97,17 +100,17 @@ function opened(): LiveSession {
   return live;
 }
 
-function tell(state: LiveState): void {
+function postState(state: LiveState): void {
   post(state, buffersOf(state.slice));
 }
 
-function give(file: RunFile): void {
+function postResult(file: RunFile): void {
   const bytes = encodeRunFile(file);
   post({ type: 'result', bytes }, [bytes.buffer]);
 }
 
 function run(spec: RunRequest): void {
-  give(
+  postResult(
     runScenario(requestOf(spec), (nowNs, endNs) => {
       post({ type: 'progress', virtualMs: nowNs / 1e6, durationMs: endNs / 1e6, events: 0 });
     }),

@@ -1,14 +1,17 @@
-/** A swarm's results, counted as `detcd report` counts them. Files may be shards of one swarm. */
+/** Aggregates swarm results in the same way as `detcd report`. The files may be shards of one swarm. */
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { collect, reportJson } from '../../sim/api/swarm_report.ts';
-import { parsedResults, type ResultsFile } from '../../sim/search/swarm_results.ts';
+import { parseResults, type ResultsFile } from '../../sim/search/swarm_results.ts';
 import type { FailureRow, SwarmReport, SwarmRequest } from '../model/worker_protocol.ts';
 
 const minuteMs = 60_000;
 
-/** The numbers of `detcd report`, of files that the page was given. Throws ResultsError, or UsageError for files of different builds. */
+/**
+ * Builds the report for the given files. Throws ResultsError, or UsageError if they come from different
+ * builds.
+ */
 export function swarmReport({ files }: SwarmRequest): SwarmReport {
-  const read = files.map(({ name, text }) => parsedResults(name, text));
+  const read = files.map(({ name, text }) => parseResults(name, text));
   const collected = collect(read);
   const report = reportJson(collected);
   return {
@@ -18,7 +21,7 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
       const results = collected.counted.groups[at]?.runs ?? [];
       return {
         ...failure,
-        runs: failure.runs.map(({ scenario, seed, again }, of) => {
+        runs: failure.runs.map(({ scenario, seed, reproduce: again }, of) => {
           const { members = 0, clients = 0, durationMs = 0, bugs = [] } = results[of] ?? {};
           const known = findScenario(scenario) !== undefined;
           return { scenario, seed, members, clients, durationMs, bugs, again, known };
@@ -29,7 +32,9 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
   };
 }
 
-/** Files are shards, side by side; sessions of one file follow each other. */
+/**
+ * Counts runs per minute. Files are treated as concurrent shards, and sessions within a file as consecutive.
+ */
 function paceOf(files: readonly ResultsFile[]): number[] {
   const minutes: number[] = [];
   for (const { results, elapsedMs } of files) {

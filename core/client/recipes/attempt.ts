@@ -1,44 +1,45 @@
-/** What all recipes have in common: steps that end in time, and requests that are repeated until somebody answers. */
+/** Helpers shared by all recipes: results, deadlines and retries. */
 import { errors, grpcCodes } from '../../api/errors.ts';
 import { nsPerMs } from '../../limits.ts';
 import { type EtcdClient, nanoseconds, type Outcome, type Task } from '../api.ts';
 
-/** What became of a step of a recipe. */
-export type Attempt<Value> = { readonly status: 'ok'; readonly value: Value } | Failure;
+/** The result of a recipe operation. */
+export type RecipeResult<Value> = { readonly status: 'ok'; readonly value: Value } | Failure;
 
 export type Failure =
-  /** Not in time. */
+  /** The deadline passed. */
   | { readonly status: 'timeout' }
-  /** The session has ended: what it owned is gone, or somebody else's. */
+  /** The session or its ownership has ended. Another client may now hold what it owned. */
   | { readonly status: 'lost' }
-  /** `fail`: certainly nothing was changed. `unknown`: it may have been, or may still be. */
+  /** `fail`: definitely nothing changed. `unknown`: the change may have been applied, or may still be. */
   | { readonly status: 'fail' | 'unknown'; readonly message: string };
 
-export function done<Value>(value: Value): Attempt<Value> {
+export function done<Value>(value: Value): RecipeResult<Value> {
   return { status: 'ok', value };
 }
 
-/** Requests that fail for now are tried again after this, and up to as much later, so that clients do not march in step. */
+/** Base delay before retrying a transient failure. Up to the same amount is added as jitter. */
 const retryPauseMs = 50;
-/** Who follows, and is refused for good (no permission), asks again after this, in case that changes. */
+/** Delay before a follower recipe retries after a permanent error such as permission denied. */
 export const refusedPauseMs = 500;
 
-/** When a step must be done, in nanoseconds of the client's clock. */
+/** The deadline `timeoutMs` from now, in nanoseconds on the client's clock. */
 export function* deadlineNs(client: EtcdClient, timeoutMs: number): Task<number> {
   return (yield* client.now()) + nanoseconds(timeoutMs);
 }
 
-/** Milliseconds until the deadline; 0 if it is over. */
+/** Milliseconds until the deadline, or 0 if it has passed. */
 export function* leftMs(client: EtcdClient, untilNs: number): Task<number> {
   return Math.max(0, (untilNs - (yield* client.now())) / nsPerMs);
 }
 
 /**
- * Asks again until there is an answer that stays, or the time is up (a request under way may end up to its own timeout later). Only for
- * what may be done twice, the first also long after the second: reads, and writes that then change nothing or do no harm. A failure after
- * an attempt of unknown outcome is unknown.
+ * Retries a request until it succeeds, fails permanently or the deadline passes. The last attempt may overrun
+ * the deadline by its own timeout. If any attempt had an unknown outcome, a failure is reported as `unknown`.
+ *
+ * Use it only for reads and idempotent writes. An earlier attempt may be applied long after a later one.
  */
-export function* insist<Response>(
+export function* retryUntil<Response>(
   client: EtcdClient,
   untilNs: number,
   request: () => Task<Outcome<Response>>,
@@ -55,16 +56,16 @@ export function* insist<Response>(
   }
 }
 
-const passing: readonly number[] = [grpcCodes.UNAVAILABLE, grpcCodes.RESOURCE_EXHAUSTED, grpcCodes.UNKNOWN];
+const transientCodes: readonly number[] = [grpcCodes.UNAVAILABLE, grpcCodes.RESOURCE_EXHAUSTED, grpcCodes.UNKNOWN];
 
-/** Whether asking again can't help. */
+/** Whether the error is permanent. */
 function isFinal({ error }: Exclude<Outcome<never>, { readonly status: 'ok' }>): boolean {
-  // A member of a cluster that has just been born does not know yet what the others can do.
+  // `notCapable` is transient: a new cluster has not decided its version yet.
   if (error === null || error.message === errors.notCapable.message) return false;
-  return !passing.includes(error.code);
+  return !transientCodes.includes(error.code);
 }
 
-/** A request that ended without an answer, in the words of recipes. A lease that is not there is a session that has ended. */
+/** Converts a failed outcome to a recipe failure. "Lease not found" means that the session is lost. */
 export function failure(outcome: Exclude<Outcome<never>, { readonly status: 'ok' }>): Failure {
   const { status, message, error } = outcome;
   return error?.message === errors.leaseNotFound.message ? { status: 'lost' } : { status, message };

@@ -1,17 +1,23 @@
-/** Barriers: a gate that one opens for all, and one at which a fixed number of participants wait for each other. */
+/**
+ * Barriers: `Barrier` blocks all clients until it is released, and `DoubleBarrier` synchronizes a fixed
+ * group.
+ */
 import type { RequestOp, TxnResponse } from '../../api/kv.ts';
 import { type ByteString, emptyByteString } from '../../base/bytes.ts';
 import type { LeaseId } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type Attempt, deadlineNs, done, failure, insist, leftMs } from './attempt.ts';
+import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs } from './attempt.ts';
 import type { Session } from './session.ts';
 
 /**
- * A gate: while somebody holds it, all who come wait.
+ * Blocks all waiting clients while it is held.
  *
- * Promised: who comes after `hold` has returned waits until `release`; then all pass. Not promised: that the holder lives. The gate has
- * no lease (as in etcd's recipes): if its holder dies, somebody else must open it.
+ * Guaranteed: a `wait` that starts after `hold` has returned blocks until `release`, and then all waiters
+ * proceed.
+ *
+ * Not guaranteed: release when the holder crashes. As in etcd's recipe, the barrier has no lease, so another
+ * client must release it.
  */
 export class Barrier {
   private readonly client: EtcdClient;
@@ -22,8 +28,11 @@ export class Barrier {
     this.key = key;
   }
 
-  /** Closes the gate. Ok with false: it was closed already. One of unknown outcome may close it later. */
-  *hold(): Task<Attempt<boolean>> {
+  /**
+   * Holds the barrier. The value is false if it was already held. After an unknown outcome, the hold may
+   * still take effect later.
+   */
+  *hold(): Task<RecipeResult<boolean>> {
     const { client, key } = this;
     const held = yield* client.txn({
       compare: [{ target: 'CREATE', result: 'EQUAL', key, create_revision: 0 }],
@@ -33,17 +42,17 @@ export class Barrier {
     return held.status === 'ok' ? done(held.response.succeeded) : failure(held);
   }
 
-  /** Opens the gate, whoever closed it. Ok with false: it was open. */
-  *release(timeoutMs: number): Task<Attempt<boolean>> {
+  /** Releases the barrier, whichever client holds it. The value is false if it was not held. */
+  *release(timeoutMs: number): Task<RecipeResult<boolean>> {
     const { client, key } = this;
     const untilNs = yield* deadlineNs(client, timeoutMs);
-    const got = yield* insist(client, untilNs, () => client.get(key));
+    const got = yield* retryUntil(client, untilNs, () => client.get(key));
     if (got.status !== 'ok') return failure(got);
     const [held] = got.response.kvs;
     if (held === undefined) return done(false);
-    // Of this closing and no other: a request that comes late must not open the gate when somebody has closed it again.
+    // Delete only this hold. A delayed request must not release a later one.
     const { mod_revision } = held;
-    const deleted = yield* insist(client, untilNs, () =>
+    const deleted = yield* retryUntil(client, untilNs, () =>
       client.txn({
         compare: [{ target: 'MOD', result: 'EQUAL', key, mod_revision }],
         success: [{ kind: 'delete_range', delete_range: { key } }],
@@ -53,31 +62,33 @@ export class Barrier {
     return deleted.status === 'ok' ? done(deleted.response.succeeded) : failure(deleted);
   }
 
-  /** Passes at once if the gate is open, else as soon as it is. */
-  *wait(timeoutMs: number): Task<Attempt<null>> {
+  /** Waits until the barrier is released. Returns immediately if it is not held. */
+  *wait(timeoutMs: number): Task<RecipeResult<null>> {
     const { client, key } = this;
     const untilNs = yield* deadlineNs(client, timeoutMs);
     for (;;) {
-      const got = yield* insist(client, untilNs, () => client.get(key));
+      const got = yield* retryUntil(client, untilNs, () => client.get(key));
       if (got.status !== 'ok') return failure(got);
       if (got.response.kvs.length === 0) return done(null);
       const start_revision = got.response.header.revision + 1;
       const watch = yield* client.watch({ key, start_revision, filters: ['NOPUT'] });
-      const answer = yield* watch.next(yield* leftMs(client, untilNs));
+      const update = yield* watch.next(yield* leftMs(client, untilNs));
       yield* watch.cancel();
-      // It was open at that moment, also if somebody has closed it again since.
-      if (answer?.kind === 'events') return done(null);
+      // The barrier was released at that revision, even if it is held again by now.
+      if (update?.kind === 'events') return done(null);
       if ((yield* leftMs(client, untilNs)) <= 0) return { status: 'timeout' };
     }
   }
 }
 
 /**
- * A fixed number of participants begin together and end together.
+ * Makes a fixed number of participants start together and finish together.
  *
- * Promised: nobody's `enter` returns before `count` different participants have called it, nobody's `leave` before all who entered have
- * left or their sessions have ended. Not promised: that all who were let in are still alive. A name is used once: the sign that all have
- * come stays.
+ * Guaranteed: `enter` returns only after `count` distinct participants have called it. `leave` returns only
+ * after all of them have left or lost their sessions.
+ *
+ * Not guaranteed: that all participants who entered are still alive. A name can be used only once, because
+ * the ready key is never deleted.
  */
 export class DoubleBarrier {
   private readonly session: Session;
@@ -87,8 +98,8 @@ export class DoubleBarrier {
   private readonly count: number;
 
   /**
-   * `participant` names who comes, not the session: who lost a session and comes again must not count twice while the old lease lives
-   * on (a member keeps it longer than its owner may believe).
+   * `participant` must stay the same across sessions. A participant that re-enters with a new session must
+   * not count twice while its old lease is still alive in the cluster.
    */
   constructor(session: Session, name: ByteString, count: number, participant: ByteString) {
     this.session = session;
@@ -98,25 +109,25 @@ export class DoubleBarrier {
     this.count = count;
   }
 
-  *enter(timeoutMs: number): Task<Attempt<null>> {
+  *enter(timeoutMs: number): Task<RecipeResult<null>> {
     const untilNs = yield* deadlineNs(this.session.client, timeoutMs);
-    const come = yield* this.come(untilNs);
-    if (come.status !== 'ok') return come;
+    const register = yield* this.register(untilNs);
+    if (register.status !== 'ok') return register;
     return yield* this.until(untilNs, true, ({ ready, waiting }) => ready || waiting >= this.count);
   }
 
-  private *come(untilNs: number): Task<Attempt<null>> {
+  private *register(untilNs: number): Task<RecipeResult<null>> {
     const { client, lease } = this.session;
-    const put = yield* insist(client, untilNs, () => client.put(this.ownKey, emptyByteString, { lease }));
+    const put = yield* retryUntil(client, untilNs, () => client.put(this.ownKey, emptyByteString, { lease }));
     return put.status === 'ok' ? done(null) : failure(put);
   }
 
-  /** After it the participant must enter no more. */
-  *leave(timeoutMs: number): Task<Attempt<null>> {
+  /** Leaves and waits for the others to leave. The participant must not enter again. */
+  *leave(timeoutMs: number): Task<RecipeResult<null>> {
     const { client, lease } = this.session;
     const untilNs = yield* deadlineNs(client, timeoutMs);
     const key = this.ownKey;
-    const left = yield* insist(client, untilNs, () =>
+    const left = yield* retryUntil(client, untilNs, () =>
       client.txn({
         compare: [{ target: 'LEASE', result: 'EQUAL', key, lease }],
         success: [{ kind: 'delete_range', delete_range: { key } }],
@@ -127,35 +138,39 @@ export class DoubleBarrier {
     return yield* this.until(untilNs, false, ({ waiting }) => waiting === 0);
   }
 
-  /** Looks at every change: the one whose coming was the last may be dead before it can tell the others. */
+  /**
+   * Waits until `enough` holds. Every participant rechecks on every change, because the last to arrive may
+   * crash before it writes the ready key.
+   */
   private *until(
     untilNs: number,
     isPresent: boolean,
-    enough: (state: State) => boolean,
-  ): Task<Attempt<null>> {
+    enough: (state: BarrierState) => boolean,
+  ): Task<RecipeResult<null>> {
     const { client, lease } = this.session;
     for (;;) {
-      const seen = yield* insist(client, untilNs, () =>
-        client.txn({ compare: [], success: this.questions(), failure: [] }),
+      const seen = yield* retryUntil(client, untilNs, () =>
+        client.txn({ compare: [], success: this.stateQueries(), failure: [] }),
       );
       if (seen.status !== 'ok') return failure(seen);
       const state = stateOf(seen.response);
       if (enough(state)) return yield* this.markReady(state, untilNs);
       if (isPresent && state.ownLease !== lease) {
-        // A late request of an earlier session of this participant has tied the key to a lease that ends.
-        const come = yield* this.come(untilNs);
-        if (come.status !== 'ok') return come;
+        // A delayed request from this participant's earlier session attached the key to the old lease.
+        // Register again.
+        const register = yield* this.register(untilNs);
+        if (register.status !== 'ok') return register;
         continue;
       }
       const start_revision = seen.response.header.revision + 1;
       const watch = yield* client.watch({ ...prefixRange(this.waiters), start_revision });
-      const answer = yield* this.session.nextOf(watch, untilNs);
+      const update = yield* this.session.nextOf(watch, untilNs);
       yield* watch.cancel();
-      if (answer === 'timeout' || answer === 'lost') return { status: answer };
+      if (update === 'timeout' || update === 'lost') return { status: update };
     }
   }
 
-  private questions(): RequestOp[] {
+  private stateQueries(): RequestOp[] {
     return [
       { kind: 'range', range: { key: this.readyKey } },
       { kind: 'range', range: { ...prefixRange(this.waiters), count_only: true } },
@@ -163,23 +178,23 @@ export class DoubleBarrier {
     ];
   }
 
-  /** For those who look when some have left already. */
-  private *markReady({ ready, waiting }: State, untilNs: number): Task<Attempt<null>> {
+  /** Writes the ready key, for participants that check only after others have left. */
+  private *markReady({ ready, waiting }: BarrierState, untilNs: number): Task<RecipeResult<null>> {
     const { client } = this.session;
     if (ready || waiting === 0) return done(null);
-    const put = yield* insist(client, untilNs, () => client.put(this.readyKey, emptyByteString));
+    const put = yield* retryUntil(client, untilNs, () => client.put(this.readyKey, emptyByteString));
     return put.status === 'ok' ? done(null) : failure(put);
   }
 }
 
-interface State {
+interface BarrierState {
   readonly ready: boolean;
   readonly waiting: number;
-  /** Null: the own key is not there. */
+  /** The lease of this participant's key, or null if the key does not exist. */
   readonly ownLease: LeaseId | null;
 }
 
-function stateOf({ responses }: TxnResponse): State {
+function stateOf({ responses }: TxnResponse): BarrierState {
   const [ready, waiters, own] = responses;
   return {
     ready: ready?.kind === 'range' && ready.range.count > 0,

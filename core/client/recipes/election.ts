@@ -1,20 +1,23 @@
 /**
- * Elections. Everybody who wants to lead stands in a line of keys, as for a lock (lock.ts), and the first one leads. The value of its key is what
- * the leader makes known; who only looks sees leaders in the order of their tokens.
+ * Leader election. Candidates queue up as for a lock (lock.ts), and the first is the leader. The value of its
+ * key is the value that it proclaims. Observers see leaders in token order.
  */
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task, WatchHandle } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type Attempt, deadlineNs, done, failure, insist, leftMs, refusedPauseMs } from './attempt.ts';
-import { joinLine, leaveLine, ownedBy, type Ownership, waitInLine } from './lock.ts';
+import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs, refusedPauseMs } from './attempt.ts';
+import { joinWaitQueue, leaveWaitQueue, ownedBy, type Ownership, waitForTurn } from './lock.ts';
 import type { Session } from './session.ts';
 
 /**
- * One leader at a time, and a value that the leader makes known.
+ * Elects one leader at a time, which can proclaim a value.
  *
- * Promised: leaders follow one another by growing tokens; at each revision of the store there is at most one; a leader that was replaced
- * can't proclaim. Not promised: that a leader knows at once that it is none any more (see `Mutex`): its work elsewhere needs the token.
+ * Guaranteed: successive leaders have increasing tokens. There is at most one leader at each store revision.
+ * A replaced leader cannot proclaim.
+ *
+ * Not guaranteed: that a replaced leader notices immediately (see `Mutex`). It must use the token to fence
+ * external work.
  */
 export class Election {
   readonly session: Session;
@@ -25,22 +28,25 @@ export class Election {
     this.prefix = `${name}/` as ByteString;
   }
 
-  /** Waits to be elected; the value is made known with it. */
-  *campaign(value: ByteString, timeoutMs: number): Task<Attempt<Ownership>> {
+  /** Waits until this session is elected, with `value` as its proclaimed value. */
+  *campaign(value: ByteString, timeoutMs: number): Task<RecipeResult<Ownership>> {
     const { session, prefix } = this;
     const untilNs = yield* deadlineNs(session.client, timeoutMs);
-    const joined = yield* joinLine(session, prefix, value, untilNs);
+    const joined = yield* joinWaitQueue(session, prefix, value, untilNs);
     if (joined.status !== 'ok') return joined;
     const place = joined.value;
     if (place.value !== value) {
       const changed = yield* this.proclaim(place, value);
       if (changed.status !== 'ok') return changed;
     }
-    return yield* waitInLine(session, prefix, place, untilNs);
+    return yield* waitForTurn(session, prefix, place, untilNs);
   }
 
-  /** Makes another value known; `lost` if somebody else leads. Ok with its revision. */
-  *proclaim(leadership: Ownership, value: ByteString): Task<Attempt<number>> {
+  /**
+   * Changes the proclaimed value and returns the write's revision. Returns `lost` if this session is no
+   * longer the leader.
+   */
+  *proclaim(leadership: Ownership, value: ByteString): Task<RecipeResult<number>> {
     const { client, lease } = this.session;
     const put = yield* client.txn({
       compare: [ownedBy(leadership)],
@@ -51,16 +57,16 @@ export class Election {
     return put.response.succeeded ? done(put.response.header.revision) : { status: 'lost' };
   }
 
-  /** Ok with false: it led no more. */
-  resign(leadership: Ownership, timeoutMs: number): Task<Attempt<boolean>> {
-    return leaveLine(this.session, leadership, timeoutMs);
+  /** Gives up leadership. The value is false if it was already lost. */
+  resign(leadership: Ownership, timeoutMs: number): Task<RecipeResult<boolean>> {
+    return leaveWaitQueue(this.session, leadership, timeoutMs);
   }
 }
 
 export interface Leader {
   readonly token: number;
   readonly value: ByteString;
-  /** Of the leader's last proclamation. */
+  /** Revision of the leader's last proclamation. */
   readonly modRevision: number;
 }
 
@@ -69,10 +75,12 @@ function leaderOf({ create_revision, mod_revision, value }: KeyValue): Leader {
 }
 
 /**
- * Sees who leads, without taking part.
+ * Observes the leader without campaigning.
  *
- * Promised: leaders in the order of their tokens, of each its proclamations in order, and in the end the last. Not promised: every
- * leader, or that the one seen still leads.
+ * Guaranteed: leaders appear in token order, each leader's proclamations appear in order, and the latest
+ * eventually appears.
+ *
+ * Not guaranteed: that every leader appears, or that the observed leader is still the leader.
  */
 export class LeaderObserver {
   private readonly client: EtcdClient;
@@ -85,21 +93,21 @@ export class LeaderObserver {
     this.prefix = `${name}/` as ByteString;
   }
 
-  /** The leader when it has changed, or has proclaimed something else; null if nothing did in time. */
+  /** Returns the leader once it changes or proclaims a new value, or null on timeout. */
   *next(timeoutMs: number): Task<Leader | null> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     for (;;) {
-      const seen = this.watch === null ? yield* this.look(untilNs) : yield* this.listen(this.watch, untilNs);
+      const seen = this.watch === null ? yield* this.readLeader(untilNs) : yield* this.awaitChange(this.watch, untilNs);
       if (seen !== null) return seen;
       if ((yield* leftMs(this.client, untilNs)) <= 0) return null;
     }
   }
 
-  /** Who leads now; from the next revision on the watch tells. */
-  private *look(untilNs: number): Task<Leader | null> {
+  /** Reads the current leader and starts a watch from the next revision. */
+  private *readLeader(untilNs: number): Task<Leader | null> {
     const { client, prefix } = this;
-    // Linearizable, so that it is not older than what the watch told before.
-    const first = yield* insist(client, untilNs, () =>
+    // A linearizable read, so that the result is not older than earlier watch events.
+    const first = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(prefix), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 }),
     );
     if (first.status !== 'ok') {
@@ -115,15 +123,15 @@ export class LeaderObserver {
     return this.leader;
   }
 
-  private *listen(watch: WatchHandle, untilNs: number): Task<Leader | null> {
-    const answer = yield* watch.next(yield* leftMs(this.client, untilNs));
-    if (answer === null || answer.kind === 'progress' || answer.kind === 'created') return null;
-    const [event] = answer.kind === 'events' ? answer.events.slice(-1) : [];
+  private *awaitChange(watch: WatchHandle, untilNs: number): Task<Leader | null> {
+    const update = yield* watch.next(yield* leftMs(this.client, untilNs));
+    if (update === null || update.kind === 'progress' || update.kind === 'created') return null;
+    const [event] = update.kind === 'events' ? update.events.slice(-1) : [];
     if (event?.type === 'PUT' && event.kv.create_revision === this.leader?.token) {
       this.leader = leaderOf(event.kv);
       return this.leader;
     }
-    // The leader is gone, or there is a first one, or the watch has ended.
+    // The leader is gone, a first candidate appeared, or the watch ended. Read the leader again.
     yield* watch.cancel();
     this.watch = null;
     return null;

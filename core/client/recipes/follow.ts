@@ -1,10 +1,10 @@
 /**
- * A copy of all keys under a prefix that follows the store, and what is built on it: configurations, lists of services, and what machines
- * ask about themselves.
+ * A local replica of all keys under a prefix, and the recipes built on it: configuration, service discovery
+ * and machine metadata.
  *
- *     snapshot        all pairs as of revision 40, page by page
- *     watch from 41   41, 42, 43 ...: one step for each revision, so that no state shows half of a txn
- *     compacted       the watch was cut off for too long, and the history is gone: a snapshot as of 97, and a watch from 98
+ *     snapshot        all pairs at revision 40, read in pages
+ *     watch from 41   41, 42, 43 ...: one step per revision, so no state shows half of a txn
+ *     compacted       the watch fell behind a compaction: new snapshot at 97, then watch from 98
  */
 import type { Compare, RangeResponse, RequestOp } from '../../api/kv.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
@@ -13,46 +13,48 @@ import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { Event } from '../../store/watch/messages.ts';
 import type { EtcdClient, Outcome, Task, WatchHandle } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type Attempt, deadlineNs, done, failure, insist, leftMs, refusedPauseMs } from './attempt.ts';
+import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs, refusedPauseMs } from './attempt.ts';
 import type { Session } from './session.ts';
 
-/** Pairs that one request of a snapshot asks for. */
+/** Page size for reading a snapshot. */
 const pageKeys = 500;
 
 export interface PairChange {
   readonly key: ByteString;
-  /** Null: absent. */
+  /** Null if the key did not exist. */
   readonly before: KeyValue | null;
   readonly after: KeyValue | null;
 }
 
-/** A step from one state of the prefix to a later one. */
+/** A transition from one state of the prefix to a later one. */
 export interface Step {
-  /** `snapshot`: the whole prefix was read; what happened in between is not known. */
+  /** `snapshot` means that the whole prefix was reread, so intermediate changes are unknown. */
   readonly kind: 'snapshot' | 'events';
-  /** The state is that of this revision. */
+  /** The revision of the new state. */
   readonly revision: number;
-  /** With `snapshot`, in key order; with `events`, those of one revision in their order. */
+  /** For `snapshot`, sorted by key. For `events`, the changes of one revision in order. */
   readonly changes: readonly PairChange[];
 }
 
-/** Where a follower that was stopped goes on: it had this at that revision. */
+/** The pairs under a prefix at one revision, from which a follower can resume. */
 interface FollowedState {
   readonly revision: number;
   readonly pairs: readonly KeyValue[];
 }
 
 /**
- * A copy of all keys under a prefix that follows the store: a snapshot at one revision, then every revision after it from a watch; a new
- * snapshot where the history was compacted away.
+ * A local replica of all keys under a prefix. It reads a snapshot, then applies each later revision from a
+ * watch. If the history is compacted, it reads a new snapshot.
  *
- * Promised: each state that it shows is the store's at the revision named, it never goes back, and it gets to the last one as soon as it
- * can reach the cluster. Not promised: every state (a new snapshot leaps), or that the state is the present one.
+ * Guaranteed: each state equals the store's state at the reported revision. Revisions never go backwards. The
+ * replica catches up once it can reach the cluster.
+ *
+ * Not guaranteed: that every state appears (a new snapshot skips some), or that the state is current.
  */
 export class Follower {
-  /** Of `pairs`; 0: nothing was read yet. */
+  /** The revision of `pairs`, or 0 before the first snapshot. */
   revision: number;
-  /** Snapshots read. */
+  /** Number of snapshots read. */
   snapshots = 0;
   readonly pairs = new SortedMap<ByteString, KeyValue>();
   private readonly client: EtcdClient;
@@ -67,7 +69,7 @@ export class Follower {
     for (const pair of from?.pairs ?? []) this.pairs.set(pair.key, pair);
   }
 
-  /** The next step, or null if there was none in time. */
+  /** Returns the next step, or null on timeout. */
   *next(timeoutMs: number): Task<Step | null> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     for (;;) {
@@ -78,16 +80,16 @@ export class Follower {
         start_revision: this.revision + 1,
         fragment: true,
       });
-      const answer = yield* this.watch.next(yield* leftMs(this.client, untilNs));
-      if (answer === null) return null;
-      if (answer.kind === 'events') this.pending.push(...answer.events);
-      if (answer.kind !== 'compacted' && answer.kind !== 'canceled') continue;
+      const update = yield* this.watch.next(yield* leftMs(this.client, untilNs));
+      if (update === null) return null;
+      if (update.kind === 'events') this.pending.push(...update.events);
+      if (update.kind !== 'compacted' && update.kind !== 'canceled') continue;
       yield* this.stop();
       return yield* this.snapshotInTime(untilNs);
     }
   }
 
-  /** Listens no more; `next` would begin again. */
+  /** Cancels the watch. Calling `next` restarts it. */
   *stop(): Task {
     if (this.watch !== null) yield* this.watch.cancel();
     this.watch = null;
@@ -128,7 +130,7 @@ export class Follower {
 
   private *snapshot(untilNs: number): Task<Step | null> {
     const read = yield* readAll(this.client, this.prefix, untilNs);
-    // The revision stays: the next call tries the watch again, or the snapshot.
+    // Leave the revision unchanged, so that the next call retries the watch or the snapshot.
     if (read === null) return null;
     const found = new Set(read.pairs.map(({ key }) => key));
     const gone = this.all().filter(({ key }) => !found.has(key));
@@ -144,7 +146,7 @@ export class Follower {
   }
 }
 
-/** All pairs under a prefix at one revision, page by page; null if that was not to be had in time. */
+/** Reads all pairs under a prefix at one revision, in pages. Returns null on timeout or a permanent error. */
 export function* readAll(
   client: EtcdClient,
   prefix: ByteString,
@@ -159,7 +161,7 @@ export function* readAll(
       const last = pairs[pairs.length - 1];
       // The first key after `last`.
       const from = last === undefined ? key : (`${last.key}\0` as ByteString);
-      page = yield* insist(client, untilNs, () =>
+      page = yield* retryUntil(client, untilNs, () =>
         client.range({ key: from, range_end, limit: pageKeys, revision }),
       );
       if (page.status !== 'ok') break;
@@ -167,27 +169,28 @@ export function* readAll(
       if (revision === 0) revision = page.response.header.revision;
     } while (page.response.more);
     if (page.status === 'ok') return { revision, pairs };
-    // The revision may have been compacted between two pages: then from the beginning.
+    // The revision may have been compacted between two pages. In that case start over.
     if (revision === 0 || page.error === null || (yield* leftMs(client, untilNs)) <= 0) return null;
   }
 }
 
-/** A configuration as of one revision: values by their names under the prefix, in the order of names. */
+/** A configuration at one revision. `values` is keyed and sorted by name relative to the prefix. */
 export interface Configuration {
   readonly revision: number;
   readonly values: ReadonlyMap<ByteString, ByteString>;
 }
 
 /**
- * Changes several values of a configuration at once; null removes one. With `expectedRevision`, only if nothing under the prefix was
- * written after it (a removal is not seen). Ok with the revision, or with null: somebody else was first.
+ * Atomically updates several configuration values; null deletes one. With `expectedRevision`, writes only if
+ * no key under the prefix was put after that revision (deletes are not detected). The result's value is the
+ * new revision, or null on a conflict.
  */
 export function* publish(
   client: EtcdClient,
   prefix: ByteString,
   values: ReadonlyMap<ByteString, ByteString | null>,
   expectedRevision: number | null = null,
-): Task<Attempt<number | null>> {
+): Task<RecipeResult<number | null>> {
   const success = [...values].map(([name, value]): RequestOp => {
     const key = `${prefix}${name}` as ByteString;
     return value === null
@@ -203,17 +206,19 @@ export function* publish(
   return done(written.response.succeeded ? written.response.header.revision : null);
 }
 
-/** A comparison of a range holds if it does for every key in it. */
+/** A compare on a range holds if it holds for every key in the range. */
 function unchangedSince(prefix: ByteString, revision: number): Compare {
   return { target: 'MOD', result: 'LESS', ...prefixRange(prefix), mod_revision: revision + 1 };
 }
 
 /**
- * Whoever needs a configuration follows it, as confd does: first all of it, then each change, and all of it again where changes are not to
- * be had any more.
+ * Follows a configuration, as confd does. It reads all values, then applies each change, and rereads
+ * everything after a compaction.
  *
- * Promised: configurations in the order of their revisions, none of them a mixture of two, and in the end the last. Not promised: every one
- * of them, or when: who is cut off goes on with what it has.
+ * Guaranteed: configurations arrive in revision order, each is consistent at one revision, and the latest
+ * eventually arrives.
+ *
+ * Not guaranteed: that every configuration arrives, or how soon. A partitioned client keeps its last one.
  */
 export class ConfigFollower {
   private readonly follower: Follower;
@@ -226,12 +231,12 @@ export class ConfigFollower {
     this.follower = new Follower(client, prefix);
   }
 
-  /** Times that all of it was read. */
+  /** Number of full reads so far. */
   get snapshots(): number {
     return this.follower.snapshots;
   }
 
-  /** The configuration when it has changed; null if it did not in time. */
+  /** Returns the configuration once it changes, or null on timeout. */
   *next(timeoutMs: number): Task<Configuration | null> {
     const { follower, prefix } = this;
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
@@ -252,11 +257,13 @@ function folderOf(service: ByteString): ByteString {
 }
 
 /**
- * Puts an instance of a service on the list, for as long as the session lives. It may be called again with another address.
+ * Registers a service instance for the lifetime of the session. Call it again to change the address.
  *
- * Promised: an instance that crashes, or can't reach the cluster any more, leaves the list when its session's time to live is over and the
- * cluster has a leader to say so. Not promised: that who is on the list answers: it is there for up to a time to live after its end; or
- * that who is not on it is dead: it may only be cut off.
+ * Guaranteed: a crashed or partitioned instance is removed once its session's TTL has passed and the cluster
+ * has a leader.
+ *
+ * Not guaranteed: that a listed instance is alive, because it stays listed until its lease expires. An
+ * unlisted instance may be alive but partitioned.
  */
 export function* register(
   session: Session,
@@ -264,28 +271,29 @@ export function* register(
   instance: ByteString,
   address: ByteString,
   timeoutMs: number,
-): Task<Attempt<{ readonly revision: number }>> {
+): Task<RecipeResult<{ readonly revision: number }>> {
   const { client, lease } = session;
   const untilNs = yield* deadlineNs(client, timeoutMs);
   const key = `${folderOf(service)}${instance}` as ByteString;
-  const put = yield* insist(client, untilNs, () => client.put(key, address, { lease }));
+  const put = yield* retryUntil(client, untilNs, () => client.put(key, address, { lease }));
   return put.status === 'ok' ? done({ revision: put.response.header.revision }) : failure(put);
 }
 
 /**
- * Takes the instance off the list now, if it is this session's registration. Ok with false: it was off, or is another's. A registration
- * of unknown outcome may still come through after it, and stays as long as the session: who wants to be sure closes that.
+ * Removes the instance if this session registered it. The value is false if it is absent or belongs to
+ * another session. A registration with an unknown outcome may still be applied later; close the session to be
+ * sure.
  */
 export function* unregister(
   session: Session,
   service: ByteString,
   instance: ByteString,
   timeoutMs: number,
-): Task<Attempt<boolean>> {
+): Task<RecipeResult<boolean>> {
   const { client, lease } = session;
   const untilNs = yield* deadlineNs(client, timeoutMs);
   const key = `${folderOf(service)}${instance}` as ByteString;
-  const deleted = yield* insist(client, untilNs, () =>
+  const deleted = yield* retryUntil(client, untilNs, () =>
     client.txn({
       compare: [{ target: 'LEASE', result: 'EQUAL', key, lease }],
       success: [{ kind: 'delete_range', delete_range: { key } }],
@@ -300,7 +308,7 @@ interface Instance {
   readonly address: ByteString;
 }
 
-/** The list of a service's instances, which follows the store: see `Follower` for what that promises. */
+/** A live list of a service's instances, with the same guarantees as `Follower`. */
 export class ServiceView {
   private readonly follower: Follower;
   private readonly folder: ByteString;
@@ -314,12 +322,12 @@ export class ServiceView {
     return this.follower.revision;
   }
 
-  /** Waits for a change; null if there was none in time. */
+  /** Waits for a change. Returns null on timeout. */
   next(timeoutMs: number): Task<Step | null> {
     return this.follower.next(timeoutMs);
   }
 
-  /** By name. */
+  /** The instances, sorted by name. */
   instances(): Instance[] {
     return this.follower
       .all()
@@ -328,12 +336,14 @@ export class ServiceView {
 }
 
 /**
- * Tells each machine about itself, by the address it asks from, as metad does. Under one prefix there are `data/...` and
- * `mapping/<address>/<name>`, whose value is a path below `data/`.
+ * Serves each machine its own metadata, selected by its address, as metad does. The prefix contains
+ * `data/...` and `mapping/<address>/<name>`, whose value is a path under `data/`.
  *
- * Promised: an answer is put together from mapping and data of one revision, and holds nothing but what that address is mapped to; answers
- * of one server never go back. Not promised: the latest (a server that is cut off answers with what it has, and names its revision), nor
- * that an address is who it says: that is for the network to see to.
+ * Guaranteed: a response combines mapping and data from one revision, and contains only what the address is
+ * mapped to. One server's responses never go back in time.
+ *
+ * Not guaranteed: freshness, because a partitioned server returns its last state and that state's revision.
+ * Addresses are not authenticated; the network must prevent spoofing.
  */
 export class SelfMetadata {
   private readonly follower: Follower;
@@ -343,7 +353,7 @@ export class SelfMetadata {
   constructor(client: EtcdClient, prefix: ByteString) {
     this.dataFolder = `${prefix}data/` as ByteString;
     this.mappingFolder = `${prefix}mapping/` as ByteString;
-    // One follower for both: two would be at different revisions.
+    // One follower covers both, because two followers could be at different revisions.
     this.follower = new Follower(client, prefix);
   }
 
@@ -355,14 +365,14 @@ export class SelfMetadata {
     return this.follower.snapshots;
   }
 
-  /** Follows; null if there was no change in time. */
+  /** Waits for a change and applies it. Returns null on timeout. */
   next(timeoutMs: number): Task<Step | null> {
     return this.follower.next(timeoutMs);
   }
 
   /**
-   * What the address is mapped to: by mapped name, or by mapped name and the rest of the path where the mapping is a folder. In the order
-   * of names; empty if nothing is mapped.
+   * The metadata for an address, keyed by mapped name. If a mapping points to a folder, the keys are
+   * `<name>/<rest of path>`. Empty if the address has no mappings.
    */
   self(address: ByteString): ReadonlyMap<ByteString, ByteString> {
     const { pairs } = this.follower;

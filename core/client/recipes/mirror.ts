@@ -1,51 +1,53 @@
 /**
- * A copy of all keys under a prefix at another prefix or in another cluster, which goes on. How far it is stands in the destination and changes in
- * the same txn as the copy:
+ * Continuously copies all keys under a prefix to another prefix or cluster. The position, which is the last
+ * copied source revision, is stored in the destination and updated in the same txn as the data:
  *
  *     source          revision 41: x=1      revision 42: y=2, x deleted
- *     destination     txn: is the position still 40? Then x=1 and position 41
+ *     destination     txn: if position is 40, then put x=1 and set position to 41
  *                     crash
- *     another mirror  finds 41, and goes on with 42: nothing is missed, and nothing is done twice
+ *     another mirror  reads 41 and continues with 42: nothing is missed or copied twice
  *
- * Of two that copy at a time one finds another position than its own, and gives up.
+ * If two mirrors run at once, one finds an unexpected position and stops.
  */
 import type { Compare, RequestOp } from '../../api/kv.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { txnOperationsMax } from '../../limits.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
-import { type Attempt, deadlineNs, done, failure, insist } from './attempt.ts';
+import { type RecipeResult, deadlineNs, done, failure, retryUntil } from './attempt.ts';
 import { Follower, type PairChange, readAll, type Step } from './follow.ts';
 
 export interface MirrorEnds {
   readonly source: EtcdClient;
   readonly sourcePrefix: ByteString;
-  /** Another cluster, or the same with another prefix. */
+  /** A client of another cluster, or of the same cluster if the prefix differs. */
   readonly destination: EtcdClient;
   readonly destinationPrefix: ByteString;
-  /** A key of the destination, outside of its prefix, that remembers how far the copy is. */
+  /** The destination key that stores the position. It must be outside `destinationPrefix`. */
   readonly positionKey: ByteString;
 }
 
-/** Room for the position in the txn. */
+/** Reserves one txn operation for the position. */
 const operationsMax = txnOperationsMax - 1;
 
 /**
- * Promised: the copy is at each time the source of one revision, if no revision changes more than 127 keys; it never goes back, and in the
- * end it is equal. Not promised: the source's revisions, versions or leases: keys that end with a lease are deleted there when they are
- * here. Nobody else may write to the destination's prefix.
+ * Guaranteed: the copy always equals the source at some revision, provided that no step changes more than 127
+ * keys. It never goes backwards, and it eventually catches up.
+ *
+ * Not guaranteed: that revisions, versions or leases are preserved. A leased key is deleted in the
+ * destination when it is deleted in the source. No other client may write to the destination prefix.
  */
 export class Mirror {
   private readonly ends: MirrorEnds;
   private follower: Follower | null = null;
-  /** The position as it stands in the destination; null: none yet. */
+  /** The position stored in the destination, or null if there is none yet. */
   private position: ByteString | null = null;
 
   constructor(ends: MirrorEnds) {
     this.ends = ends;
   }
 
-  /** The source's revision that the copy is of; 0: none yet, or not known. */
+  /** The source revision that the copy reflects, or 0 if none is known. */
   get revision(): number {
     return Number(this.position ?? '0');
   }
@@ -55,10 +57,11 @@ export class Mirror {
   }
 
   /**
-   * Copies the next step. Ok with it, or with null if there was nothing to copy in time. `lost`: somebody else copies to here; a new mirror
-   * may go on from where that one is. After any other failure `next` may be called again.
+   * Copies the next step and returns it. The value is null if nothing changed before the timeout. `lost`
+   * means that another mirror is writing to the destination; a new `Mirror` can resume from its position.
+   * After any other failure, call `next` again.
    */
-  *next(timeoutMs: number): Task<Attempt<Step | null>> {
+  *next(timeoutMs: number): Task<RecipeResult<Step | null>> {
     const untilNs = yield* deadlineNs(this.ends.source, timeoutMs);
     if (this.follower === null) {
       const resumed = yield* this.resume(untilNs);
@@ -70,28 +73,31 @@ export class Mirror {
     if (step === null) return done(null);
     const written = yield* this.write(step, untilNs);
     if (written.status === 'ok') return done(step);
-    // What the follower has shown and nobody has copied is lost to it: begin from the destination.
+    // The follower has advanced past a step that was not copied, so restart from the destination's state.
     yield* follower.stop();
     this.follower = null;
     return written;
   }
 
-  /** What the destination has, and of which revision it is. */
-  private *resume(untilNs: number): Task<Attempt<Follower>> {
+  /** Creates a follower from the destination's current pairs and position. */
+  private *resume(untilNs: number): Task<RecipeResult<Follower>> {
     const { source, sourcePrefix, destination, destinationPrefix, positionKey } = this.ends;
     const copy = yield* readAll(destination, destinationPrefix, untilNs);
     if (copy === null) return { status: 'timeout' };
-    const stored = yield* insist(destination, untilNs, () =>
+    const stored = yield* retryUntil(destination, untilNs, () =>
       destination.get(positionKey, { revision: copy.revision }),
     );
     if (stored.status !== 'ok') return failure(stored);
     const position = stored.response.kvs[0]?.value ?? null;
-    // Both are of one revision of the destination.
+    // The pairs and the position were read at the same destination revision.
     this.position = position;
     const pairs = copy.pairs.map(toSource);
     return done(new Follower(source, sourcePrefix, { revision: this.revision, pairs }));
 
-    /** Its mod revision is the destination's: no pair of a snapshot of the source has -1, so each is written again if it comes to that. */
+    /**
+     * Maps a destination pair to its source key. `mod_revision` -1 matches no source pair, so the next
+     * snapshot rewrites it.
+     */
     function toSource(pair: KeyValue): KeyValue {
       return {
         ...pair,
@@ -101,7 +107,7 @@ export class Mirror {
     }
   }
 
-  private *write({ changes, revision }: Step, untilNs: number): Task<Attempt<null>> {
+  private *write({ changes, revision }: Step, untilNs: number): Task<RecipeResult<null>> {
     const target = String(revision) as ByteString;
     const operations = changes.map((change) => this.operation(change));
     for (let from = 0; ; from += operationsMax) {
@@ -120,15 +126,18 @@ export class Mirror {
       : { kind: 'put', put: { key: copied, value: after.value } };
   }
 
-  /** Sent again after an unknown outcome, too: the position lets it through once. `target` null: there is more to come. */
+  /**
+   * Writes one txn. Safe to retry after an unknown outcome, because the position guards it. `target` is null
+   * if more parts follow.
+   */
   private *writePart(
     operations: readonly RequestOp[],
     target: ByteString | null,
     untilNs: number,
-  ): Task<Attempt<null>> {
+  ): Task<RecipeResult<null>> {
     const { destination, positionKey: key } = this.ends;
     const advance: RequestOp[] = target === null ? [] : [{ kind: 'put', put: { key, value: target } }];
-    const written = yield* insist(destination, untilNs, () =>
+    const written = yield* retryUntil(destination, untilNs, () =>
       destination.txn({
         compare: [this.atPosition(key)],
         success: [...operations, ...advance],

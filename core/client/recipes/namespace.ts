@@ -1,9 +1,9 @@
-/** A client that sees only the keys under a prefix, and sees them without it. What goes in gets the prefix, what comes out loses it. */
+/** A client wrapper that adds a prefix to keys in requests and strips it from keys in responses. */
 import type { Compare, RequestOp, ResponseOp } from '../../api/kv.ts';
 import type { ClientRequest, SuccessResponse } from '../../api/rpcs.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
-import type { EtcdClient, Outcome, Task, WatchAnswer, WatchHandle } from '../api.ts';
+import type { EtcdClient, Outcome, Task, WatchUpdate, WatchHandle } from '../api.ts';
 import { endOfKeys, prefixEnd } from '../keys.ts';
 
 interface Keys {
@@ -12,11 +12,13 @@ interface Keys {
 }
 
 /**
- * The same client, but for the prefix: whoever uses it need not know.
+ * Wraps a client so that it transparently operates only on keys under `prefix`.
  *
- * Promised: nothing that goes through it reads, changes, compares, watches or tells a key outside of the prefix; also not a range without
- * end, which ends with the prefix. Not promised: safety from who does not use it (auth is for that). Revisions, leases, compaction and
- * users are the store's, not the prefix's: a compaction or a revoked lease concerns all.
+ * Guaranteed: no request through the wrapper reads, writes, compares, watches or reveals a key outside the
+ * prefix. An unbounded range ends at the end of the prefix.
+ *
+ * Not guaranteed: isolation from clients that do not use the wrapper (use auth for that). Revisions, leases,
+ * compaction and users are shared by the whole store.
  */
 export function withNamespace(client: EtcdClient, prefix: ByteString): EtcdClient {
   const inside = new Namespace(prefix);
@@ -30,28 +32,28 @@ export function withNamespace(client: EtcdClient, prefix: ByteString): EtcdClien
   return {
     ...client,
     call: (request, options) =>
-      through(client.call(inside.request(request), options), (answer) => inside.response(answer)),
+      through(client.call(inside.request(request), options), (result) => inside.response(result)),
     get: (key, options = {}) => {
       const { key: inner, ...rest } = inside.keys({ key, ...options });
-      return through(client.get(inner, rest), (answer) => inside.range(answer));
+      return through(client.get(inner, rest), (result) => inside.range(result));
     },
     range: (request, options) =>
-      through(client.range(inside.keys(request), options), (answer) => inside.range(answer)),
+      through(client.range(inside.keys(request), options), (result) => inside.range(result)),
     put: (key, value, options) =>
-      through(client.put(inside.key(key), value, options), (answer) => inside.put(answer)),
+      through(client.put(inside.key(key), value, options), (result) => inside.put(result)),
     delete: (key, options = {}) => {
       const { key: inner, ...rest } = inside.keys({ key, ...options });
-      return through(client.delete(inner, rest), (answer) => inside.deleted(answer));
+      return through(client.delete(inner, rest), (result) => inside.deleted(result));
     },
     txn: (request, options) =>
-      through(client.txn(inside.txn(request), options), (answer) => ({
-        ...answer,
-        responses: answer.responses.map((each) => inside.responseOp(each)),
+      through(client.txn(inside.txn(request), options), (result) => ({
+        ...result,
+        responses: result.responses.map((each) => inside.responseOp(each)),
       })),
     leaseTimeToLive: (id, withKeys) =>
-      through(client.leaseTimeToLive(id, withKeys), (answer) => ({
-        ...answer,
-        keys: answer.keys.filter((key) => inside.holds(key)).map((key) => inside.stripped(key)),
+      through(client.leaseTimeToLive(id, withKeys), (result) => ({
+        ...result,
+        keys: result.keys.filter((key) => inside.holds(key)).map((key) => inside.stripped(key)),
       })),
     *watch(options) {
       return inside.watch(yield* client.watch(inside.keys(options)));
@@ -59,7 +61,7 @@ export function withNamespace(client: EtcdClient, prefix: ByteString): EtcdClien
   };
 }
 
-/** Adds the prefix to what goes in, and takes it off what comes out. */
+/** Adds the prefix to requests and strips it from responses. */
 class Namespace {
   private readonly prefix: ByteString;
 
@@ -81,12 +83,12 @@ class Namespace {
 
   rangeEnd({ range_end }: { readonly range_end?: ByteString }): { readonly range_end?: ByteString } {
     if (range_end === undefined || range_end.length === 0) return {};
-    // "Without end" is the end of the prefix.
+    // An unbounded range ends at the end of the prefix.
     return { range_end: range_end === endOfKeys ? prefixEnd(this.prefix) : this.key(range_end) };
   }
 
   keys<Request extends Keys>(request: Request): Request {
-    // From "\0" to "\0" means all keys; the first of the prefix is the prefix itself.
+    // The range from "\0" to "\0" means all keys. The first key under the prefix is the prefix itself.
     const all = request.key === endOfKeys && request.range_end === endOfKeys;
     const key = all ? this.prefix : this.key(request.key);
     return { ...request, key, ...this.rangeEnd(request) };
@@ -125,7 +127,7 @@ class Namespace {
     }
   }
 
-  // --- answers
+  // --- responses
 
   pair(kv: KeyValue): KeyValue {
     return { ...kv, key: this.stripped(kv.key) };
@@ -167,9 +169,9 @@ class Namespace {
       case 'txn':
         return this.responseOp(response);
       case 'lease_time_to_live': {
-        const { lease_time_to_live: answer } = response;
-        const keys = answer.keys.filter((key) => this.holds(key)).map((key) => this.stripped(key));
-        return { kind: 'lease_time_to_live', lease_time_to_live: { ...answer, keys } };
+        const { lease_time_to_live: result } = response;
+        const keys = result.keys.filter((key) => this.holds(key)).map((key) => this.stripped(key));
+        return { kind: 'lease_time_to_live', lease_time_to_live: { ...result, keys } };
       }
       default:
         return response;
@@ -177,10 +179,10 @@ class Namespace {
   }
 
   watch(handle: WatchHandle): WatchHandle {
-    const strip = (answer: WatchAnswer | null): WatchAnswer | null => {
-      if (answer?.kind !== 'events') return answer;
-      const events = answer.events.map((event) => ({ ...this.put(event), kv: this.pair(event.kv) }));
-      return { ...answer, events };
+    const strip = (result: WatchUpdate | null): WatchUpdate | null => {
+      if (result?.kind !== 'events') return result;
+      const events = result.events.map((event) => ({ ...this.put(event), kv: this.pair(event.kv) }));
+      return { ...result, events };
     };
     return {
       *next(timeoutMs) {

@@ -1,10 +1,12 @@
 /**
- * Queues: items are keys, the oldest create revision is first, and each item is taken by one consumer.
+ * Work queues. Each item is a key, the oldest create revision is first, and exactly one consumer claims each
+ * item.
  *
- * A consumer takes an item by moving it to a key of its own, in one txn. If the answer is lost, the item is still in one of two places:
+ * A consumer claims an item by moving it to its own key in one txn. If the response is lost, the item is in
+ * one of two places:
  *
- *     jobs/items/5f...   "resize 7"     not taken: the next consumer gets it
- *     jobs/claims/w1     "resize 7"     taken by w1, which finds it here when it asks again, and gets no second one before it is done
+ *     jobs/items/5f...   "resize 7"     unclaimed: the next consumer gets it
+ *     jobs/claims/w1     "resize 7"     claimed by w1, which gets it again until it acknowledges
  */
 import type { Compare, RequestOp, TxnResponse } from '../../api/kv.ts';
 import { assert } from '../../base/assert.ts';
@@ -12,14 +14,19 @@ import { type ByteString, fromText } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type Attempt, deadlineNs, done, failure, insist, leftMs } from './attempt.ts';
+import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs } from './attempt.ts';
 
 /**
- * First in, first out.
+ * A FIFO queue.
  *
- * Promised: items are taken in the order of the revisions at which they were put in, each by one consumer, once. A consumer that comes
- * back after a crash under the same name gets what it had taken and not acknowledged. Not promised: that it is not processed twice then;
- * that an `enqueue` of unknown outcome was put in or was not; that two consumers who use the same name at a time each get their own.
+ * Guaranteed: items are claimed in the order of their enqueue revisions, each once and by one consumer. A
+ * consumer that restarts under the same name gets its unacknowledged item again.
+ *
+ * Not guaranteed:
+ *
+ * - Exactly-once processing, if a consumer crashes before it acknowledges.
+ * - Whether an `enqueue` with an unknown outcome took effect.
+ * - Distinct items for concurrent consumers that share a name.
  */
 export class Queue {
   private readonly queue: ClaimingQueue;
@@ -28,29 +35,29 @@ export class Queue {
     this.queue = new ClaimingQueue(client, name, (untilNs) => this.head(untilNs));
   }
 
-  enqueue(value: ByteString): Task<Attempt<{ readonly revision: number }>> {
+  enqueue(value: ByteString): Task<RecipeResult<{ readonly revision: number }>> {
     return this.queue.enqueue(this.queue.items, value);
   }
 
-  /** Waits for an item, and takes it for this consumer. */
-  dequeue(consumer: ByteString, timeoutMs: number): Task<Attempt<Claim>> {
+  /** Waits for an item and claims it for this consumer. */
+  dequeue(consumer: ByteString, timeoutMs: number): Task<RecipeResult<Claim>> {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
-  acknowledge(claim: Claim, timeoutMs: number): Task<Attempt<boolean>> {
+  acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
 
-  private *head(untilNs: number): Task<Attempt<{ readonly head: Head | null; readonly revision: number }>> {
+  private *head(untilNs: number): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
     const { client, items } = this.queue;
-    const first = yield* insist(client, untilNs, () =>
+    const first = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(items), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 }),
     );
     if (first.status !== 'ok') return failure(first);
     const [item] = first.response.kvs;
-    // The oldest stays the oldest for as long as it is there.
+    // No extra conditions are needed: the oldest item stays the oldest while it exists.
     return done({
-      head: item === undefined ? null : { item, still: [] },
+      head: item === undefined ? null : { item, conditions: [] },
       revision: first.response.header.revision,
     });
   }
@@ -60,10 +67,11 @@ const priorityDigits = 5;
 const priorityMax = 99_999;
 
 /**
- * The lowest priority first; among equals first in, first out. Otherwise as `Queue`.
+ * Like `Queue`, but the lowest priority number comes first. Items of equal priority are FIFO.
  *
- * Promised: at the revision at which an item is taken, nothing more urgent is in the queue. Not promised: fairness; what is never urgent
- * enough waits for ever.
+ * Guaranteed: at the revision at which an item is claimed, the queue has no more urgent item.
+ *
+ * Not guaranteed: fairness. Less urgent items can starve.
  */
 export class PriorityQueue {
   private readonly queue: ClaimingQueue;
@@ -73,26 +81,26 @@ export class PriorityQueue {
   }
 
   /** `priority` from 0 to 99,999; 0 is the most urgent. */
-  enqueue(value: ByteString, priority: number): Task<Attempt<{ readonly revision: number }>> {
+  enqueue(value: ByteString, priority: number): Task<RecipeResult<{ readonly revision: number }>> {
     assert(
       Number.isInteger(priority) && priority >= 0 && priority <= priorityMax,
-      `a priority is a whole number from 0 to ${priorityMax}, not ${priority}`,
+      `priority must be an integer from 0 to ${priorityMax}, got ${priority}`,
     );
     const folder = `${this.queue.items}${String(priority).padStart(priorityDigits, '0')}/`;
     return this.queue.enqueue(folder as ByteString, value);
   }
 
-  dequeue(consumer: ByteString, timeoutMs: number): Task<Attempt<Claim>> {
+  dequeue(consumer: ByteString, timeoutMs: number): Task<RecipeResult<Claim>> {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
-  acknowledge(claim: Claim, timeoutMs: number): Task<Attempt<boolean>> {
+  acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
 
-  private *head(untilNs: number): Task<Attempt<{ readonly head: Head | null; readonly revision: number }>> {
+  private *head(untilNs: number): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
     const { client, items } = this.queue;
-    const lowest = yield* insist(client, untilNs, () =>
+    const lowest = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(items), limit: 1, keys_only: true }),
     );
     if (lowest.status !== 'ok') return failure(lowest);
@@ -100,43 +108,46 @@ export class PriorityQueue {
     const [some] = lowest.response.kvs;
     if (some === undefined) return done({ head: null, revision });
     const folder = some.key.slice(0, items.length + priorityDigits + 1) as ByteString;
-    const oldest = yield* insist(client, untilNs, () =>
+    const oldest = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(folder), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 }),
     );
     if (oldest.status !== 'ok') return failure(oldest);
     const [item] = oldest.response.kvs;
-    // Taken meanwhile: what is the next, is to be found again.
+    // Another consumer claimed it meanwhile. Look for the new head.
     if (item === undefined) return yield* this.head(untilNs);
-    return done({ head: { item, still: this.nothingBelow(folder) }, revision });
+    return done({ head: { item, conditions: this.nothingBelow(folder) }, revision });
   }
 
-  /** No key before the folder. A comparison of a range holds if every key in it fits: one that exists was created. */
-  private nothingBelow(folder: ByteString): Head['still'] {
+  /**
+   * A compare that holds if no key precedes the folder. Any existing key has a create revision other than 0.
+   */
+  private nothingBelow(folder: ByteString): Head['conditions'] {
     const { items } = this.queue;
     return [{ target: 'CREATE', result: 'EQUAL', key: items, range_end: folder, create_revision: 0 }];
   }
 }
 
-/** An item that a consumer has taken off a queue, and keeps until it says that it is done. */
+/** An item that a consumer has claimed and holds until it acknowledges it. */
 export interface Claim {
   readonly value: ByteString;
   readonly key: ByteString;
-  /** Unique in the store: a second delivery of the same claim has the same. */
+  /** Identifies the claim. A redelivery of the same claim has the same revision. */
   readonly revision: number;
 }
 
-/** The next item, and what must still hold when it is taken for it to be the next. */
+/** The next item, and the conditions that must hold for it to still be next when it is claimed. */
 interface Head {
   readonly item: KeyValue;
-  readonly still: readonly Compare[];
+  readonly conditions: readonly Compare[];
 }
 
-/** Null: empty, as of the revision. */
-type FindHead = (untilNs: number) => Task<Attempt<{ readonly head: Head | null; readonly revision: number }>>;
+/** Finds the next item. `head` is null if the queue was empty at `revision`. */
+type FindHead = (untilNs: number) => Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>>;
 
 /**
- * What both queues have in common. An item is moved from the queue to the consumer's own key in one txn. So it is taken once, and a
- * consumer that does not learn what became of its request finds the answer there, and can't take a second one by mistake.
+ * The shared implementation of both queues. One txn moves an item to the consumer's claim key, so each item
+ * is claimed once. After an unknown outcome, the consumer reads that key and cannot claim a second item by
+ * accident.
  */
 class ClaimingQueue {
   readonly client: EtcdClient;
@@ -151,22 +162,22 @@ class ClaimingQueue {
     this.findHead = findHead;
   }
 
-  /** Puts a value in under a key of its own, once. */
-  *enqueue(folder: ByteString, value: ByteString): Task<Attempt<{ readonly revision: number }>> {
+  /** Stores the value under a new random key, at most once. */
+  *enqueue(folder: ByteString, value: ByteString): Task<RecipeResult<{ readonly revision: number }>> {
     const { client } = this;
     const key = `${folder}${fromText(uniqueName(client))}` as ByteString;
-    // Not sent again: it may have been put in, and even taken, without our knowledge.
+    // Never retried: the first attempt may have been applied and the item already claimed.
     const put = yield* client.txn({
       compare: [absent(key)],
       success: [{ kind: 'put', put: { key, value } }],
       failure: [],
     });
     if (put.status !== 'ok') return failure(put);
-    if (!put.response.succeeded) return { status: 'fail', message: 'two items drew the same name' };
+    if (!put.response.succeeded) return { status: 'fail', message: 'the random item key already exists: enqueue the item again' };
     return done({ revision: put.response.header.revision });
   }
 
-  *dequeue(consumer: ByteString, timeoutMs: number): Task<Attempt<Claim>> {
+  *dequeue(consumer: ByteString, timeoutMs: number): Task<RecipeResult<Claim>> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     const key = `${this.claims}${consumer}` as ByteString;
     for (;;) {
@@ -187,11 +198,11 @@ class ClaimingQueue {
     }
   }
 
-  /** Says that the item is dealt with. Ok with false: it was said before. */
-  *acknowledge({ key, revision }: Claim, timeoutMs: number): Task<Attempt<boolean>> {
+  /** Marks the item as processed. The value is false if it was already acknowledged. */
+  *acknowledge({ key, revision }: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     const { client } = this;
     const untilNs = yield* deadlineNs(client, timeoutMs);
-    const removed = yield* insist(client, untilNs, () =>
+    const removed = yield* retryUntil(client, untilNs, () =>
       client.txn({
         compare: [{ target: 'MOD', result: 'EQUAL', key, mod_revision: revision }],
         success: [{ kind: 'delete_range', delete_range: { key } }],
@@ -201,20 +212,23 @@ class ClaimingQueue {
     return removed.status === 'ok' ? done(removed.response.succeeded) : failure(removed);
   }
 
-  private *claimOf(key: ByteString, untilNs: number): Task<Attempt<Claim | null>> {
-    const got = yield* insist(this.client, untilNs, () => this.client.get(key));
+  private *claimOf(key: ByteString, untilNs: number): Task<RecipeResult<Claim | null>> {
+    const got = yield* retryUntil(this.client, untilNs, () => this.client.get(key));
     if (got.status !== 'ok') return failure(got);
     const [kv] = got.response.kvs;
     return done(kv === undefined ? null : { value: kv.value, key, revision: kv.mod_revision });
   }
 
-  /** Null: somebody else took it, or an earlier request of this consumer has come through. */
-  private *move({ item, still }: Head, key: ByteString, untilNs: number): Task<Attempt<Claim | null>> {
+  /**
+   * Claims the head. The value is null if another consumer got it, or if an earlier attempt may have
+   * succeeded.
+   */
+  private *move({ item, conditions }: Head, key: ByteString, untilNs: number): Task<RecipeResult<Claim | null>> {
     const { client } = this;
     const compare: Compare[] = [
       { target: 'MOD', result: 'EQUAL', key: item.key, mod_revision: item.mod_revision },
       absent(key),
-      ...still,
+      ...conditions,
     ];
     const success: RequestOp[] = [
       { kind: 'delete_range', delete_range: { key: item.key } },
@@ -222,21 +236,21 @@ class ClaimingQueue {
     ];
     const moved = yield* client.txn({ compare, success, failure: [] });
     if (moved.status === 'ok') return done(claimFrom(moved.response, key, item.value));
-    // Whether it took effect or not, the claim tells; and while there is one, no second can be made.
+    // The caller rereads the claim key to learn the outcome. An existing claim prevents a second one.
     const final = failure(moved);
     return (yield* leftMs(client, untilNs)) > 0 && final.status !== 'lost' ? done(null) : final;
   }
 
-  private *waitForItem(revision: number, untilNs: number): Task<Attempt<null>> {
+  private *waitForItem(revision: number, untilNs: number): Task<RecipeResult<null>> {
     const { client } = this;
     const watch = yield* client.watch({
       ...prefixRange(this.items),
       start_revision: revision + 1,
       filters: ['NODELETE'],
     });
-    const answer = yield* watch.next(yield* leftMs(client, untilNs));
+    const update = yield* watch.next(yield* leftMs(client, untilNs));
     yield* watch.cancel();
-    return answer === null ? { status: 'timeout' } : done(null);
+    return update === null ? { status: 'timeout' } : done(null);
   }
 }
 

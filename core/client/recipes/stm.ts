@@ -1,29 +1,35 @@
 /**
- * Transactions over several keys (clientv3: concurrency, STM). Reads are remembered with their mod revisions, writes are kept back, and in the end one
- * txn checks the first and does the second:
+ * Optimistic multi-key transactions (clientv3/concurrency: STM). Reads are recorded with their mod revisions
+ * and writes are buffered. At commit, one txn validates the reads and applies the writes:
  *
- *     t1    reads a (written at 5) and b (written at 7), both as of revision 9; wants to write both
+ *     t1    reads a (mod revision 5) and b (mod revision 7) at revision 9; buffers writes to both
  *     t2    writes b at revision 10
- *     t1    asks: a still of 5, b still of 7? Not so: nothing is written, and all of it is done again with the new b
+ *     t1    commit checks a = 5 and b = 7 and fails: nothing is written, and t1 reruns with the new b
  */
 import type { Compare, RequestOp } from '../../api/kv.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import type { LeaseId } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
-import { type Attempt, deadlineNs, done, type Failure, failure, insist, leftMs } from './attempt.ts';
+import { type RecipeResult, deadlineNs, done, type Failure, failure, retryUntil, leftMs } from './attempt.ts';
 
 /**
- * What is looked at when a transaction commits.
- * `serializable-snapshot`: all reads are of one revision, and nobody has changed since what was read or what is written.
- * `serializable`: all reads are of one revision, and nobody has changed what was read.
- * `repeatable-reads`: each read is of its own time, a key is read once, and nobody has changed what was read.
- * `read-committed`: nothing.
+ * The isolation level, which determines what a commit validates.
+ *
+ * - `serializable-snapshot`: all reads are at one revision. No key that was read or written has changed
+ *   since.
+ * - `serializable`: all reads are at one revision. No key that was read has changed since.
+ * - `repeatable-reads`: each key is read once, at the then current revision. No key that was read has changed
+ *   since.
+ * - `read-committed`: nothing is validated.
  */
 export type Isolation = 'serializable-snapshot' | 'serializable' | 'repeatable-reads' | 'read-committed';
 
-/** What a transaction's body can do. It runs again after a conflict, so it must do nothing else. */
+/**
+ * The operations available to a transaction body. The body reruns after a conflict, so it must have no other
+ * side effects.
+ */
 export interface Transaction {
-  /** Null: absent. Sees the transaction's own writes. */
+  /** Returns null if the key does not exist. Sees the transaction's own writes. */
   get(key: ByteString): Task<ByteString | null>;
   put(key: ByteString, value: ByteString, lease?: LeaseId): void;
   delete(key: ByteString): void;
@@ -31,7 +37,9 @@ export interface Transaction {
 
 export interface Committed<Value> {
   readonly value: Value;
-  /** Of its writes; if it wrote nothing, the one at which it read or was compared. */
+  /**
+   * The revision of the writes. For a read-only transaction, the revision at which it read or was validated.
+   */
   readonly revision: number;
   readonly reads: readonly { readonly key: ByteString; readonly modRevision: number }[];
   readonly writes: readonly ByteString[];
@@ -40,35 +48,38 @@ export interface Committed<Value> {
 
 export type TransactionBody<Value> = (transaction: Transaction) => Task<Value>;
 
-/** A read that could not be had ends the body. */
+/** Thrown to abort the body when a read fails. */
 class ReadFailed extends Error {
   override readonly name = 'ReadFailed';
   readonly failure: Failure;
-  /** The snapshot was compacted away: a newer one may do. */
-  readonly again: boolean;
+  /** Whether to rerun the transaction, because its snapshot revision may have been compacted. */
+  readonly retryable: boolean;
 
-  constructor(cause: Failure, again: boolean) {
+  constructor(cause: Failure, retryable: boolean) {
     super(cause.status);
     this.failure = cause;
-    this.again = again;
+    this.retryable = retryable;
   }
 }
 
 const conflictPauseMs = 20;
 
 /**
- * Runs the body until its transaction is committed, or the time is up.
+ * Reruns the body until its transaction commits or the timeout passes.
  *
- * Promised with the first three isolations: transactions that committed are serializable. (`read-committed` loses updates.) Not promised:
- * an answer. A commit whose outcome is unknown is not repeated: it may have been done. Nor progress under contention: of those that
- * conflict one always commits, but it may be another.
+ * Guaranteed: committed transactions are serializable, except with `read-committed`, which can lose updates.
+ *
+ * Not guaranteed:
+ *
+ * - A definite result. A commit with an unknown outcome is not retried, because it may have been applied.
+ * - Fairness under contention. One of the conflicting transactions commits, but this one can starve.
  */
 export function* transact<Value>(
   client: EtcdClient,
   isolation: Isolation,
   body: TransactionBody<Value>,
   timeoutMs: number,
-): Task<Attempt<Committed<Value>>> {
+): Task<RecipeResult<Committed<Value>>> {
   const untilNs = yield* deadlineNs(client, timeoutMs);
   for (let conflicts = 0; ; conflicts++) {
     const draft = new Draft(client, isolation, untilNs);
@@ -81,7 +92,7 @@ export function* transact<Value>(
         return done({ value, revision, conflicts, reads: draft.reads(), writes: draft.written() });
     } catch (error) {
       if (!(error instanceof ReadFailed)) throw error;
-      if (!error.again) return error.failure;
+      if (!error.retryable) return error.failure;
     }
     if ((yield* leftMs(client, untilNs)) <= 0) return { status: 'timeout' };
     yield* client.sleep(client.random.below(conflictPauseMs * (conflicts + 1)));
@@ -90,17 +101,17 @@ export function* transact<Value>(
 
 interface Read {
   readonly value: ByteString | null;
-  /** 0: absent. */
+  /** 0 if the key did not exist. */
   readonly modRevision: number;
 }
 
 interface Write {
-  /** Null: delete. */
+  /** Null deletes the key. */
   readonly value: ByteString | null;
   readonly lease: LeaseId | undefined;
 }
 
-/** One attempt. */
+/** One attempt of a transaction, with its read and write sets. */
 class Draft implements Transaction {
   private readonly client: EtcdClient;
   private readonly isolation: Isolation;
@@ -122,7 +133,7 @@ class Draft implements Transaction {
     const known = this.readSet.get(key);
     if (known !== undefined && this.isolation !== 'read-committed') return known.value;
     const revision = this.readsOneRevision ? this.firstRevision : 0;
-    const got = yield* insist(this.client, this.untilNs, () => this.client.get(key, { revision }));
+    const got = yield* retryUntil(this.client, this.untilNs, () => this.client.get(key, { revision }));
     if (got.status !== 'ok') throw new ReadFailed(failure(got), got.error !== null && revision > 0);
     const { kvs, header } = got.response;
     if (this.firstRevision === 0) this.firstRevision = header.revision;
@@ -148,20 +159,21 @@ class Draft implements Transaction {
     return [...this.writeSet.keys()];
   }
 
-  /** Ok with the revision, or with null: a conflict. */
-  *commit(): Task<Attempt<number | null>> {
+  /** The value is the commit revision, or null on a conflict. */
+  *commit(): Task<RecipeResult<number | null>> {
     const compare = this.compares();
     const success = this.operations();
-    // A snapshot that nothing was written from is one already.
+    // A read-only transaction at a single revision needs no validation.
     if (success.length === 0 && (this.readsOneRevision || compare.length === 0))
       return done(this.firstRevision);
     const { client } = this;
-    // The read makes the txn linearizable: members answer one of comparisons alone from what they have, which may be old.
+    // The read makes the txn linearizable. A member serves a compare-only txn locally, where the data may be
+    // stale.
     const failing = [...this.readSet.keys()]
       .slice(0, 1)
       .map((key): RequestOp => ({ kind: 'range', range: { key } }));
     const send = () => client.txn({ compare, success, failure: failing });
-    const committed = success.length === 0 ? yield* insist(client, this.untilNs, send) : yield* send();
+    const committed = success.length === 0 ? yield* retryUntil(client, this.untilNs, send) : yield* send();
     if (committed.status !== 'ok') return failure(committed);
     return done(committed.response.succeeded ? committed.response.header.revision : null);
   }

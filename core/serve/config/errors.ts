@@ -1,16 +1,18 @@
-import { errorOfText, type ErrorResponse, grpcCodes } from '../../api/errors.ts';
+import { errorFromMessage, type ErrorResponse, grpcCodes } from '../../api/errors.ts';
 
-/** A person's mistake in flags, environment or files: the message says where, what was expected and what came. No stack is shown. */
+/**
+ * A usage error in flags, environment variables or files. The CLI prints the message without a stack trace.
+ */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
 }
 
-/** What somebody threw, as a sentence. */
+/** Returns the message of a caught value. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** An answer that is an error, on its way through code that is asynchronous. */
+/** Wraps an error response so that async code can throw it. */
 export class RequestFailure extends Error {
   override readonly name = 'RequestFailure';
   readonly response: ErrorResponse;
@@ -21,7 +23,10 @@ export class RequestFailure extends Error {
   }
 }
 
-/** Why a member ended a stream; what is not one of etcd's errors has no code. */
+/**
+ * Converts the reason a member closed a stream to an error response. A reason that is not an etcd error gets
+ * the code UNKNOWN.
+ */
 export function errorOfReason(reason: string): ErrorResponse {
-  return errorOfText(reason) ?? { kind: 'error', code: grpcCodes.UNKNOWN, message: reason };
+  return errorFromMessage(reason) ?? { kind: 'error', code: grpcCodes.UNKNOWN, message: reason };
 }

@@ -1,16 +1,17 @@
 /**
- * The flags of `detcd serve`: etcd 3.4's, in Go's forms. Each may come from the environment instead: ETCD_DATA_DIR is --data-dir. Here are
- * the table of them and how they are read; what they mean together is in serve_config.ts.
+ * Defines and parses the flags of `detcd serve`, which are etcd 3.4's flags in Go syntax. Each flag can also
+ * be set by an environment variable: ETCD_DATA_DIR sets --data-dir. serve_config.ts validates combinations of
+ * flags.
  */
 import { ConfigError } from './errors.ts';
 
-/** etcd's flags that `detcd serve` has, in the groups and order of its help. */
+/** The type of a flag's value. */
 type FlagKind = 'text' | 'boolean' | 'count' | 'duration';
 
 export interface FlagSpec {
   readonly name: string;
   readonly kind: FlagKind;
-  readonly standard: string;
+  readonly defaultValue: string;
   readonly help: string;
 }
 
@@ -19,88 +20,88 @@ interface FlagGroup {
   readonly flags: readonly FlagSpec[];
 }
 
-const textFlag = (name: string, standard: string, help: string): FlagSpec => ({
+const textFlag = (name: string, defaultValue: string, help: string): FlagSpec => ({
   name,
   kind: 'text',
-  standard,
+  defaultValue,
   help,
 });
-const booleanFlag = (name: string, standard: 'true' | 'false', help: string): FlagSpec => ({
+const booleanFlag = (name: string, defaultValue: 'true' | 'false', help: string): FlagSpec => ({
   name,
   kind: 'boolean',
-  standard,
+  defaultValue,
   help,
 });
-const countFlag = (name: string, standard: string, help: string): FlagSpec => ({
+const countFlag = (name: string, defaultValue: string, help: string): FlagSpec => ({
   name,
   kind: 'count',
-  standard,
+  defaultValue,
   help,
 });
-const durationFlag = (name: string, standard: string, help: string): FlagSpec => ({
+const durationFlag = (name: string, defaultValue: string, help: string): FlagSpec => ({
   name,
   kind: 'duration',
-  standard,
+  defaultValue,
   help,
 });
 
 const member: readonly FlagSpec[] = [
   textFlag('name', 'default', 'the name of this member'),
-  textFlag('data-dir', '', 'the data directory; NAME.etcd if not given'),
-  textFlag('listen-client-urls', 'http://localhost:2379', 'where clients are served, comma separated'),
-  textFlag('advertise-client-urls', 'http://localhost:2379', 'what clients are told to come to'),
-  textFlag('listen-peer-urls', 'http://localhost:2380', 'where other members are served'),
-  textFlag('initial-advertise-peer-urls', 'http://localhost:2380', 'what other members are told to come to'),
-  countFlag('snapshot-count', '100000', 'applied entries from one snapshot to the next'),
-  countFlag('heartbeat-interval', '100', 'milliseconds of a tick'),
-  countFlag('election-timeout', '1000', 'milliseconds without a leader until an election'),
-  booleanFlag('initial-election-tick-advance', 'true', 'hold the first election early'),
+  textFlag('data-dir', '', 'the data directory (default: NAME.etcd)'),
+  textFlag('listen-client-urls', 'http://localhost:2379', 'URLs to listen on for clients, comma separated'),
+  textFlag('advertise-client-urls', 'http://localhost:2379', 'client URLs to advertise'),
+  textFlag('listen-peer-urls', 'http://localhost:2380', 'URLs to listen on for peers'),
+  textFlag('initial-advertise-peer-urls', 'http://localhost:2380', 'peer URLs to advertise'),
+  countFlag('snapshot-count', '100000', 'number of applied entries between snapshots'),
+  countFlag('heartbeat-interval', '100', 'heartbeat interval in milliseconds'),
+  countFlag('election-timeout', '1000', 'election timeout in milliseconds'),
+  booleanFlag('initial-election-tick-advance', 'true', 'start the first election early'),
   countFlag('quota-backend-bytes', '0', 'database size above which writes are refused; 0: 2 GiB'),
-  countFlag('max-concurrent-streams', '20000', 'gRPC calls at a time on one connection'),
-  textFlag('listen-metrics-urls', '', 'addresses that answer /metrics and /health alone, comma separated'),
-  booleanFlag('enable-v2', 'false', 'serve the v2 API, too'),
+  countFlag('max-concurrent-streams', '20000', 'maximum concurrent gRPC calls per connection'),
+  textFlag('listen-metrics-urls', '', 'URLs that serve only /metrics and /health, comma separated'),
+  booleanFlag('enable-v2', 'false', 'also serve the v2 API'),
 ];
 
 const clustering: readonly FlagSpec[] = [
-  textFlag('initial-cluster', '', 'NAME=URL of all first members; this one alone if not given'),
+  textFlag('initial-cluster', '', 'NAME=URL of each initial member (default: only this member)'),
   textFlag('initial-cluster-state', 'new', 'new or existing'),
-  textFlag('initial-cluster-token', 'etcd-cluster', 'tells clusters with the same addresses apart'),
-  booleanFlag('strict-reconfig-check', 'true', 'refuse changes of the membership that could cost the quorum'),
-  booleanFlag('force-new-cluster', 'false', 'forget the other members and go on alone'),
-  countFlag('skip-entry', '0', 'index of an entry that could not be applied and is to be passed over'),
+  textFlag('initial-cluster-token', 'etcd-cluster', 'distinguishes clusters that have the same URLs'),
+  booleanFlag('strict-reconfig-check', 'true', 'reject membership changes that could lose quorum'),
+  booleanFlag('force-new-cluster', 'false', 'remove all other members and continue as a one-member cluster'),
+  countFlag('skip-entry', '0', 'index of an entry to skip because applying it failed'),
   textFlag('auto-compaction-mode', 'periodic', 'periodic or revision'),
-  textFlag('auto-compaction-retention', '0', 'hours, a time such as 5m, or revisions to keep; 0: all'),
+  textFlag('auto-compaction-retention', '0', 'history to keep: hours, a duration such as 5m, or revisions; 0: all'),
 ];
 
 const security: readonly FlagSpec[] = [
-  textFlag('cert-file', '', 'certificate for clients (PEM)'),
-  textFlag('key-file', '', 'its key (PEM)'),
-  booleanFlag('client-cert-auth', 'false', 'clients must show a certificate'),
-  textFlag('trusted-ca-file', '', 'whose certificates of clients are good (PEM)'),
-  booleanFlag('auto-tls', 'false', 'make a certificate for clients'),
-  textFlag('peer-cert-file', '', 'certificate for other members'),
-  textFlag('peer-key-file', '', 'its key'),
-  booleanFlag('peer-client-cert-auth', 'false', 'other members must show a certificate'),
-  textFlag('peer-trusted-ca-file', '', 'whose certificates of members are good'),
-  booleanFlag('peer-auto-tls', 'false', 'make a certificate for other members'),
-  textFlag('cors', '', 'origins (URLs) of web pages that may ask, comma separated; *: all'),
-  textFlag('host-whitelist', '*', 'names by which plain HTTP may call this member, comma separated; *: all'),
+  textFlag('cert-file', '', 'TLS certificate for client connections (PEM)'),
+  textFlag('key-file', '', 'private key for --cert-file (PEM)'),
+  booleanFlag('client-cert-auth', 'false', 'require a certificate from clients'),
+  textFlag('trusted-ca-file', '', 'CA that signs client certificates (PEM)'),
+  booleanFlag('auto-tls', 'false', 'generate a self-signed certificate for client connections'),
+  textFlag('peer-cert-file', '', 'TLS certificate for peer connections'),
+  textFlag('peer-key-file', '', 'private key for --peer-cert-file'),
+  booleanFlag('peer-client-cert-auth', 'false', 'require a certificate from peers'),
+  textFlag('peer-trusted-ca-file', '', 'CA that signs peer certificates'),
+  booleanFlag('peer-auto-tls', 'false', 'generate a self-signed certificate for peer connections'),
+  textFlag('cors', '', 'allowed CORS origins (URLs), comma separated; *: all'),
+  textFlag('host-whitelist', '*', 'allowed Host names for plain HTTP, comma separated; *: all'),
   textFlag('auth-token', 'simple', 'simple, or jwt,sign-method=...,pub-key=...,priv-key=...,ttl=...'),
-  countFlag('auth-token-ttl', '300', 'seconds that a simple token lives on after its last use'),
-  countFlag('bcrypt-cost', '10', 'rounds of password hashes, 4 to 31, as a power of two'),
+  countFlag('auth-token-ttl', '300', 'seconds until an unused simple token expires'),
+  countFlag('bcrypt-cost', '10', 'bcrypt cost for password hashes, 4 to 31'),
 ];
 
 const other: readonly FlagSpec[] = [
-  textFlag('logger', 'capnslog', 'form of the log: capnslog (lines) or zap (JSON)'),
+  textFlag('logger', 'capnslog', 'log format: capnslog (text) or zap (JSON)'),
   textFlag('log-level', 'info', 'debug, info, warn or error'),
-  textFlag('metrics', 'basic', 'what /metrics tells: basic, or extensive, with the times of gRPC calls'),
+  textFlag('metrics', 'basic', 'basic, or extensive to add gRPC latency histograms to /metrics'),
   booleanFlag(
     'experimental-enable-lease-checkpoint',
     'false',
-    'write the time left of long leases into the log',
+    'checkpoint the remaining TTL of long leases in the Raft log',
   ),
-  durationFlag('experimental-corrupt-check-time', '0s', 'how often members are compared; 0s: never'),
-  countFlag('experimental-compaction-batch-limit', '1000', 'revisions in one step of a compaction'),
+  durationFlag('experimental-corrupt-check-time', '0s', 'interval between corruption checks; 0s: never'),
+  countFlag('experimental-compaction-batch-limit', '1000', 'revisions deleted per compaction batch'),
 ];
 
 export const flagGroups: readonly FlagGroup[] = [
@@ -112,8 +113,11 @@ export const flagGroups: readonly FlagGroup[] = [
 
 export const flagSpecs: readonly FlagSpec[] = flagGroups.flatMap(({ flags }) => flags);
 
-/** Flags that etcd 3.4 has and `detcd serve` does not: whoever uses one should not be told that it is a typing error. */
-export const flagsOfEtcdOnly: ReadonlySet<string> = new Set(
+/**
+ * etcd 3.4 flags that `detcd serve` does not support. They get their own error so that they don't look like
+ * typos.
+ */
+export const unsupportedEtcdFlags: ReadonlySet<string> = new Set(
   [
     'config-file wal-dir max-snapshots max-wals backend-batch-interval backend-batch-limit max-txn-ops',
     'max-request-bytes grpc-keepalive-min-time grpc-keepalive-interval',
@@ -128,7 +132,7 @@ export const flagsOfEtcdOnly: ReadonlySet<string> = new Set(
   ].flatMap((line) => line.split(' ')),
 );
 
-/** What was given for each flag, and where. Flags that were not given have their standard value. */
+/** Parsed flag values. A flag that was not given has its default value. */
 export class FlagValues {
   private readonly given: ReadonlyMap<string, string>;
 
@@ -141,26 +145,26 @@ export class FlagValues {
   }
 
   text(name: string): string {
-    return this.given.get(name) ?? specNamed(name).standard;
+    return this.given.get(name) ?? specNamed(name).defaultValue;
   }
 
   boolean(name: string): boolean {
-    return booleanWords.get(this.text(name)) === true;
+    return booleanLiterals.get(this.text(name)) === true;
   }
 
   count(name: string): number {
     return Number(this.text(name));
   }
 
-  /** Milliseconds. */
+  /** Returns the value in milliseconds. */
   duration(name: string): number {
     return parseDuration(this.text(name)) ?? 0;
   }
 }
 
-interface ReadFlags {
+interface ParsedFlags {
   readonly values: FlagValues;
-  /** What a person should know, for the log. */
+  /** Warnings to log at startup. */
   readonly warnings: readonly string[];
 }
 
@@ -168,24 +172,24 @@ const byName: ReadonlyMap<string, FlagSpec> = new Map(flagSpecs.map((spec) => [s
 
 function specNamed(name: string): FlagSpec {
   const spec = byName.get(name);
-  if (spec === undefined) throw new ConfigError(`there is no flag --${name}`);
+  if (spec === undefined) throw new ConfigError(`unknown flag --${name}`);
   return spec;
 }
 
-/** Go's words for true and false. */
-export const booleanWords: ReadonlyMap<string, boolean> = new Map([
+/** The strings that Go's `strconv.ParseBool` accepts. */
+export const booleanLiterals: ReadonlyMap<string, boolean> = new Map([
   ...['1', 't', 'T', 'true', 'TRUE', 'True'].map((word) => [word, true] as const),
   ...['0', 'f', 'F', 'false', 'FALSE', 'False'].map((word) => [word, false] as const),
 ]);
 
 /**
- * Reads flags in Go's forms (`-name value`, `--name=value`, a boolean alone) and the environment: ETCD_NAME stands for --name. What is
- * given in both is refused, as etcd does. Throws ConfigError.
+ * Parses flags in Go syntax (`-name value`, `--name=value`, or a bare boolean flag) and ETCD_* environment
+ * variables. Like etcd, it rejects a flag that is set in both places. Throws ConfigError.
  */
 export function readFlags(
   args: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
-): ReadFlags {
+): ParsedFlags {
   const given = fromArguments(args);
   const warnings: string[] = [];
   for (const [variable, value] of Object.entries(environment)) {
@@ -216,8 +220,8 @@ function fromArguments(args: readonly string[]): Map<string, string> {
     const spec = byName.get(name);
     if (spec === undefined) {
       throw new ConfigError(
-        flagsOfEtcdOnly.has(name)
-          ? `--${name} is a flag of etcd that detcd does not have`
+        unsupportedEtcdFlags.has(name)
+          ? `--${name} is an etcd flag that detcd does not support`
           : `flag provided but not defined: -${name}`,
       );
     }
@@ -234,16 +238,16 @@ function fromArguments(args: readonly string[]): Map<string, string> {
 }
 
 const expectations: Readonly<Record<FlagSpec['kind'], string>> = {
-  text: 'a text',
+  text: 'a string',
   boolean: 'true or false',
   count: 'a whole number from 0 to 2^53 - 1',
-  duration: 'a time such as 500ms, 10s or 1h30m',
+  duration: 'a duration such as 500ms, 10s or 1h30m',
 };
 
 function checkValue({ kind }: FlagSpec, value: string, place: string): void {
   const fits =
     kind === 'text' ||
-    (kind === 'boolean' && booleanWords.has(value)) ||
+    (kind === 'boolean' && booleanLiterals.has(value)) ||
     (kind === 'count' && /^\d+$/.test(value) && Number.isSafeInteger(Number(value))) ||
     (kind === 'duration' && parseDuration(value) !== null);
   if (fits) return;
@@ -260,7 +264,7 @@ const unitMs: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** Go's durations, such as 1h30m, in milliseconds; null if it is none. */
+/** Parses a Go duration such as 1h30m into milliseconds. Returns null if `text` is not a valid duration. */
 export function parseDuration(text: string): number | null {
   if (text === '0') return 0;
   if (!/^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+$/.test(text)) return null;

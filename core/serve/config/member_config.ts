@@ -1,11 +1,11 @@
 /**
- * What a member is started with; above all, who it is. Its id and its cluster's come from the first of these that has them:
+ * Builds a member's startup configuration. The member id and cluster id come from the first available source:
  *
- *     the log in the data directory, whatever the flags say
- *     the running cluster that the member joins (peers/join.ts)
- *     a hash of the first members' addresses and the cluster's token: each of them comes to the same ids without asking the others
+ * 1. The WAL in the data directory, regardless of the flags.
+ * 2. The running cluster that the member joins (peers/join.ts).
+ * 3. A hash of the initial peer URLs and the cluster token, which every member can compute by itself.
  *
- * etcd's ids have 64 bits, and the numbers of the core 53: `WideIds` says which number stands for which id.
+ * etcd's ids have 64 bits, but the core's `NodeId` has only 53. `WideIds` maps between the two.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -21,15 +21,15 @@ import { parseSegmentName } from '../../storage/wal/record.ts';
 import { ConfigError } from './errors.ts';
 import type { ServeConfig } from './serve_config.ts';
 
-/** Who a member is that joins a cluster which has added it: what the others say. */
+/** The ids that a running cluster reports to a joining member. */
 export interface JoinedCluster {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** Everybody, as the others know them. */
+  /** All members, as reported by the running cluster. */
   readonly members?: readonly KnownMember[];
 }
 
-/** A member as another one tells of it. */
+/** A member, as reported by a peer. */
 export interface KnownMember {
   readonly id: bigint;
   readonly name: string;
@@ -37,10 +37,7 @@ export interface KnownMember {
   readonly clientUrls: readonly string[];
 }
 
-/**
- * What the member is started with. Its ids are those of the log it finds; else those that follow from the addresses of the first members;
- * else, for one that joins, those that the others have given out.
- */
+/** Builds the member's configuration. `joined` is null unless the member is joining a running cluster. */
 export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCluster | null): MemberConfig {
   const ids = new WideIds();
   const found = readLogOwner(disk);
@@ -52,7 +49,7 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
   const own = first.find(({ name }) => name === config.name)?.foreign ?? 0n;
   const memberId = found?.member ?? joined?.memberId ?? own;
   const clusterId = found?.cluster ?? joined?.clusterId ?? clusterIdOf(first.map(({ foreign }) => foreign));
-  // Who joins learns from the log who else is there.
+  // A joining member learns about its peers from the Raft log.
   const known = config.joinsExisting
     ? first.filter(({ foreign }) => foreign === own).map((member) => ({ ...member, foreign: memberId }))
     : first;
@@ -90,72 +87,75 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
   };
 }
 
-// --- an entry that can't be applied
+// --- Skipping entries that fail to apply
 
 /**
- * Entries over which this member has ended, and those that it passes over since: `17 skipped`, a line for each. The way past one is
- * remembered, since the log is read again from the last snapshot on at every start.
+ * A file with one line per entry that crashed this member (`17`) or that the member skips (`17 skipped`).
+ * Skips must persist, because every restart replays the log from the last snapshot.
  */
 const unappliedPath = join('member', 'unapplied');
-const skippedWord = ' skipped';
+const skippedSuffix = ' skipped';
 
 function unappliedLines(directory: string): readonly string[] {
   const path = join(directory, unappliedPath);
   return existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(Boolean) : [];
 }
 
-/** The member ends over this entry. Makes `--skip-entry` possible for it, and for no other. */
-export function noteUnapplied(directory: string, index: number): void {
+/** Records that applying this entry crashed the member. `--skip-entry` accepts only the recorded index. */
+export function recordApplyFailure(directory: string, index: number): void {
   try {
-    const skipped = unappliedLines(directory).filter((line) => line.endsWith(skippedWord));
+    const skipped = unappliedLines(directory).filter((line) => line.endsWith(skippedSuffix));
     writeFileSync(join(directory, unappliedPath), [...skipped, `${index}\n`].join('\n'));
   } catch {
-    // The disk may be what is wrong; why the member ends must be told all the same.
+    // The disk may be the cause of the crash. The caller must still report the original error.
   }
 }
 
-/** What is to be passed over: not an entry that others can apply, by a typing error, only one over which this member ended. */
-function skippedEntriesOf({ skippedEntry: asked, dataDirectory }: ServeConfig): ReadonlySet<number> {
+/**
+ * Returns the indexes to skip. Rejects an entry that did not crash this member, so that a typo cannot make it
+ * diverge from its peers.
+ */
+function skippedEntriesOf({ skippedEntry: requested, dataDirectory }: ServeConfig): ReadonlySet<number> {
   const lines = unappliedLines(dataDirectory);
-  const skipped = lines.filter((line) => line.endsWith(skippedWord)).map((line) => Number.parseInt(line, 10));
-  if (asked === 0 || skipped.includes(asked)) return new Set(skipped);
-  if (!lines.includes(String(asked))) {
-    const failing = lines.find((line) => !line.endsWith(skippedWord));
+  const skipped = lines.filter((line) => line.endsWith(skippedSuffix)).map((line) => Number.parseInt(line, 10));
+  if (requested === 0 || skipped.includes(requested)) return new Set(skipped);
+  if (!lines.includes(String(requested))) {
+    const failing = lines.find((line) => !line.endsWith(skippedSuffix));
     const found =
-      failing === undefined ? 'it has not ended over any' : `the one over which it ended is ${failing}`;
-    throw new ConfigError(`--skip-entry=${asked}: this member could apply that entry; ${found}`);
+      failing === undefined ? 'no entry has failed' : `the entry that failed is ${failing}`;
+    throw new ConfigError(`--skip-entry=${requested}: that entry did not fail to apply on this member; ${found}`);
   }
-  const noted = [...skipped, asked];
+  const allSkipped = [...skipped, requested];
   writeFileSync(
     join(dataDirectory, unappliedPath),
-    noted.map((index) => `${index}${skippedWord}\n`).join(''),
+    allSkipped.map((index) => `${index}${skippedSuffix}\n`).join(''),
   );
-  return new Set(noted);
+  return new Set(allSkipped);
 }
 
 function localId(ids: NodeIdTable, foreign: bigint): NodeId {
   return foreign === 0n ? nodeId(0) : ids.local(foreign);
 }
 
-/** Whose log lies in a data directory, in all 64 bits. */
+/** The 64-bit member and cluster ids stored in a WAL. */
 interface LogOwner {
   readonly member: bigint;
   readonly cluster: bigint;
 }
 
-/** Frames at a file's beginning: the checksum's record, then the metadata's. */
-const beginningBytes = 4096;
+/** Enough for the first two records of a WAL segment: the CRC record and the metadata record. */
+const segmentHeaderBytes = 4096;
 const lengthBytes = 8;
 const metadataType = 1;
 
 /**
- * Reads only the beginnings of the log's files, newest first: the member must know its id before it opens the log, which checks everything.
- * Null if none of them tells: then opening the log says what is wrong with it.
+ * Reads the ids from the WAL segment headers, newest segment first. The member needs its id before it can
+ * open the WAL. Returns null if no header has them; opening the WAL then reports the corruption.
  */
 export function readLogOwner(disk: Disk): LogOwner | null {
   const names = disk.list(walDirectory).filter((name) => parseSegmentName(name) !== null);
   for (const name of names.toReversed()) {
-    const owner = ownerIn(disk.read(`${walDirectory}/${name}`, 0, beginningBytes));
+    const owner = ownerIn(disk.read(`${walDirectory}/${name}`, 0, segmentHeaderBytes));
     if (owner !== null) return owner;
   }
   return null;
@@ -167,7 +167,7 @@ function ownerIn(bytes: Uint8Array): LogOwner | null {
   try {
     while (at + lengthBytes <= bytes.length) {
       const length = view.getUint32(at, true);
-      // The top byte says how much padding follows, which fills up to a multiple of eight.
+      // The top byte of the length field encodes the padding, which aligns the record to 8 bytes.
       const end = at + lengthBytes + length;
       if (length === 0 || end > bytes.length) return null;
       const data = metadataOf(new ProtobufReader(bytes, at + lengthBytes, end));
@@ -202,22 +202,22 @@ function readOwner(reader: ProtobufReader): LogOwner {
   return { member, cluster };
 }
 
-/** The first 64 bits of a SHA-1, as etcd makes its ids. */
+/** Derives an id as etcd does: the first 64 bits of the SHA-1 hash. */
 function idOf(bytes: Uint8Array | string): bigint {
   return createHash('sha1').update(bytes).digest().readBigUInt64BE(0);
 }
 
-/** The id of a member that is there from the cluster's first start on: every member comes to the same. */
+/** Returns the id of an initial member. Every member computes the same value. */
 export function firstMemberId(peerUrls: readonly string[], clusterToken: string): bigint {
   return idOf(peerUrls.toSorted(compareStrings).join('') + clusterToken);
 }
 
-/** The id of a member that is added later: the second makes it another one each time. */
+/** Returns the id of a member added at run time. The timestamp, in seconds, gives a re-added URL a new id. */
 export function addedMemberId(peerUrls: readonly string[], wallNs: bigint): bigint {
   return idOf(peerUrls.toSorted(compareStrings).join('') + (wallNs / 1_000_000_000n).toString());
 }
 
-/** The id of a cluster of these first members. */
+/** Derives the cluster id from the ids of the initial members. */
 export function clusterIdOf(members: readonly bigint[]): bigint {
   const bytes = Buffer.alloc(8 * members.length);
   const sorted = members.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
@@ -225,16 +225,18 @@ export function clusterIdOf(members: readonly bigint[]): bigint {
   return idOf(bytes);
 }
 
-/** Ids below stay what they are. */
+/** Ids below this value map to themselves. */
 const keptBelow = 2 ** 52;
 const keptBelowBig = BigInt(keptBelow);
-/** Of wider ids the top 52 bits count, which come after those that are kept. */
-const cutBits = 12n;
+/** A larger id drops this many low bits. Its top 52 bits are then added to `keptBelow`. */
+const droppedBits = 12n;
 
 /**
- * Ids of 64 bits as numbers below 2^53 that follow from the ids alone: in each process of a cluster the same ones, in the same order.
- * Order reaches the log (the first members) and what clients see, and the number of a member is part of the names of its reads.
- * Two ids that agree in their top 52 bits are told apart by who came first, which is once in as many clusters as nobody will ever have.
+ * Maps 64-bit ids to numbers below 2^53. The mapping preserves order and is the same in every process. That
+ * matters because member order affects the log and client responses, and read request ids contain the
+ * member's number.
+ *
+ * Two ids with the same top 52 bits are numbered in order of arrival. Such a collision is negligibly rare.
  */
 export class WideIds extends NodeIdTable {
   private readonly numbers = new Map<bigint, NodeId>();
@@ -247,7 +249,7 @@ export class WideIds extends NodeIdTable {
   override local(foreign: bigint): NodeId {
     const known = this.find(foreign);
     if (known !== null) return known;
-    let number = nodeId(keptBelow + Number(foreign >> cutBits));
+    let number = nodeId(keptBelow + Number(foreign >> droppedBits));
     while (this.wide.has(number)) number = nodeId(number - 1);
     this.numbers.set(foreign, number);
     this.wide.set(number, foreign);

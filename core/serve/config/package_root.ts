@@ -3,21 +3,22 @@ import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 
 /**
- * The folder of detcd's package.json, ending in a slash: files that are delivered beside the code are found from there, whether the
- * code runs from its sources, compiled, or bundled.
+ * The directory that contains detcd's package.json, with a trailing slash. Use it to locate shipped files,
+ * whether the code runs from source, compiled or bundled.
  */
-export const packageRoot: URL = above(new URL('.', import.meta.url));
+export const packageRoot: URL = findPackageRoot(new URL('.', import.meta.url));
 
-function above(folder: URL): URL {
+function findPackageRoot(folder: URL): URL {
   if (existsSync(new URL('package.json', folder))) return folder;
   const parent = new URL('..', folder);
   if (parent.href === folder.href) throw new Error(`no package.json above ${fileURLToPath(import.meta.url)}`);
-  return above(parent);
+  return findPackageRoot(parent);
 }
 
 /**
- * Starts a thread of this package. Node can't run the sources in one, so it runs the bundled file that the build made. Its environment says
- * where the program's compile cache is (see bin/detcd.mjs): threads don't hear of it otherwise.
+ * Starts one of this package's worker threads from its built bundle, because Node cannot run the sources in a
+ * worker. Workers don't inherit the compile cache (see bin/detcd.mjs), so its path is passed in the
+ * environment.
  */
 export function startThread(
   thread: 'swarm' | 'shrink' | 'hash' | 'watchdog' | 'program',

@@ -1,6 +1,6 @@
 /**
- * What the flags mean together, checked as far as that goes without looking at any file. Every mistake is a person's and ends in a
- * ConfigError, with etcd's words where it has some.
+ * Validates the flags and converts them to a `ServeConfig` without reading any files. Invalid input throws a
+ * ConfigError, with etcd's message where etcd has one.
  */
 import { compareStrings } from '../../base/bytes.ts';
 import { type AutoCompaction, quotaBytes as standardQuotaBytes } from '../../limits.ts';
@@ -14,7 +14,7 @@ export interface TlsFiles {
   readonly keyFile: string;
   readonly trustedCaFile: string;
   readonly clientCertAuth: boolean;
-  /** Make a certificate if none is given. */
+  /** Generate a self-signed certificate if none is given. */
   readonly auto: boolean;
 }
 
@@ -23,20 +23,20 @@ interface NamedMember {
   readonly peerUrls: readonly string[];
 }
 
-/** The two forms of etcd 3.4: lines for people, or one JSON object a line. */
-export type LogForm = 'capnslog' | 'zap';
+/** etcd 3.4's log formats: plain text, or one JSON object per line. */
+export type LogFormat = 'capnslog' | 'zap';
 
-/** What the flags and the environment say, checked as far as that goes without looking at any file. */
+/** The validated flags and environment variables of `detcd serve`. */
 export interface ServeConfig {
   readonly name: string;
   readonly dataDirectory: string;
   readonly listenClientUrls: readonly ListenUrl[];
-  /** They answer /metrics and /health, and nothing else. */
+  /** These URLs serve only /metrics and /health. */
   readonly listenMetricsUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly listenPeerUrls: readonly ListenUrl[];
   readonly advertisePeerUrls: readonly string[];
-  /** Whoever is in the cluster at its first start, in the order given. */
+  /** The initial members, in the order given. */
   readonly initialCluster: readonly NamedMember[];
   readonly joinsExisting: boolean;
   readonly clusterToken: string;
@@ -48,16 +48,16 @@ export interface ServeConfig {
   readonly autoCompaction: AutoCompaction;
   readonly strictReconfiguration: boolean;
   readonly forceNewCluster: boolean;
-  /** 0: none. */
+  /** The index given to --skip-entry, or 0 if there is none. */
   readonly skippedEntry: number;
   readonly leaseCheckpoints: boolean;
   readonly corruptCheckMs: number;
   readonly compactionBatchLimit: number;
   readonly streamsMax: number;
   readonly enableV2: boolean;
-  /** Origins of web pages that may ask; `*`: all. */
+  /** Allowed CORS origins. `*` allows all. */
   readonly cors: readonly string[];
-  /** Names by which plain HTTP may call this member; `*`: all. */
+  /** Allowed Host header names for plain HTTP. `*` allows all. */
   readonly hostWhitelist: readonly string[];
   readonly clientTls: TlsFiles;
   readonly peerTls: TlsFiles;
@@ -65,14 +65,14 @@ export interface ServeConfig {
   readonly authTokenTtlSeconds: number;
   readonly bcryptCost: number;
   readonly logLevel: LogLevel;
-  readonly logForm: LogForm;
+  readonly logFormat: LogFormat;
   readonly metrics: 'basic' | 'extensive';
 }
 
 const electionMsMax = 50_000;
 const electionIntervalsMin = 5;
 
-/** Throws ConfigError, with etcd's words where it has some. */
+/** Throws ConfigError if the flags are invalid. */
 export function serveConfigOf(flags: FlagValues): ServeConfig {
   const name = flags.text('name');
   const heartbeatIntervalMs = flags.count('heartbeat-interval');
@@ -95,7 +95,7 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
     listenPeerUrls: parseListenUrls('listen-peer-urls', flags.text('listen-peer-urls')),
     advertisePeerUrls,
     initialCluster: initialClusterOf(flags, advertisePeerUrls),
-    joinsExisting: wordOf(flags, 'initial-cluster-state', ['new', 'existing']) === 'existing',
+    joinsExisting: choiceOf(flags, 'initial-cluster-state', ['new', 'existing']) === 'existing',
     clusterToken: flags.text('initial-cluster-token'),
     snapshotCount: atLeast(flags, 'snapshot-count', 1),
     heartbeatIntervalMs,
@@ -122,8 +122,8 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
     authTokenTtlSeconds: atLeast(flags, 'auth-token-ttl', 1),
     bcryptCost: bcryptCostOf(flags),
     logLevel: logLevelOf(flags),
-    logForm: wordOf(flags, 'logger', ['capnslog', 'zap']),
-    metrics: wordOf(flags, 'metrics', ['basic', 'extensive']),
+    logFormat: choiceOf(flags, 'logger', ['capnslog', 'zap']),
+    metrics: choiceOf(flags, 'metrics', ['basic', 'extensive']),
   };
   checkTls([...config.listenClientUrls, ...listenMetricsUrls], config.clientTls, '', 'client');
   checkTls(config.listenPeerUrls, config.peerTls, 'peer-', 'peer');
@@ -135,11 +135,11 @@ function corsOf(value: string): readonly string[] {
   return value === '*' ? [value] : parseUrls('cors', value);
 }
 
-function wordOf<Word extends string>(flags: FlagValues, name: string, words: readonly Word[]): Word {
+function choiceOf<Choice extends string>(flags: FlagValues, name: string, choices: readonly Choice[]): Choice {
   const value = flags.text(name);
-  const found = words.find((word) => word === value);
+  const found = choices.find((choice) => choice === value);
   if (found !== undefined) return found;
-  throw new ConfigError(`invalid value "${value}" for flag -${name}: expected ${words.join(' or ')}`);
+  throw new ConfigError(`invalid value "${value}" for flag -${name}: expected ${choices.join(' or ')}`);
 }
 
 function atLeast(flags: FlagValues, name: string, minimum: number): number {
@@ -194,12 +194,12 @@ function bcryptCostOf(flags: FlagValues): number {
 }
 
 function logLevelOf(flags: FlagValues): LogLevel {
-  const level = wordOf(flags, 'log-level', ['debug', 'info', 'warn', 'error', 'panic', 'fatal']);
+  const level = choiceOf(flags, 'log-level', ['debug', 'info', 'warn', 'error', 'panic', 'fatal']);
   if (level === 'warn') return 'warning';
   return level === 'panic' || level === 'fatal' ? 'error' : level;
 }
 
-/** `a=URL,b=URL,a=URL`: a member with several addresses is named several times. */
+/** Parses `a=URL,b=URL,a=URL`. A member with several URLs appears once per URL. */
 function initialClusterOf(flags: FlagValues, advertised: readonly string[]): readonly NamedMember[] {
   const name = flags.text('name');
   if (!flags.isGiven('initial-cluster')) return [{ name, peerUrls: advertised }];
@@ -238,7 +238,7 @@ function checkTls(
   urls: readonly ListenUrl[],
   { certFile, keyFile, trustedCaFile, clientCertAuth, auto }: TlsFiles,
   prefix: string,
-  whose: string,
+  role: string,
 ): void {
   const given = certFile !== '' && keyFile !== '';
   if ((certFile === '') !== (keyFile === '')) {
@@ -247,7 +247,7 @@ function checkTls(
   const secure = urls.find(({ isSecure }) => isSecure);
   if (secure !== undefined && !given && !auto) {
     throw new ConfigError(
-      `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${whose} url ${secure.text} with HTTPS scheme`,
+      `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${role} url ${secure.text} with HTTPS scheme`,
     );
   }
   if (clientCertAuth && trustedCaFile === '') {
@@ -255,19 +255,19 @@ function checkTls(
   }
 }
 
-/** What --auth-token says. */
+/** The parsed value of --auth-token. */
 export type AuthTokenOptions =
   | { readonly kind: 'simple' }
   | {
       readonly kind: 'jwt';
       readonly algorithm: JwtAlgorithm;
-      /** Files; of a shared secret only the private key's. */
+      /** Paths of the key files. HMAC algorithms use only `privateKey`. */
       readonly publicKey: string | null;
       readonly privateKey: string | null;
       readonly ttlSeconds: number;
     };
 
-/** Throws ConfigError with etcd's words. */
+/** Throws ConfigError with etcd's message. */
 function parseAuthToken(value: string): AuthTokenOptions {
   const [kind = '', ...parts] = value.split(',');
   if (kind === 'simple' || kind === '') return { kind: 'simple' };
@@ -313,7 +313,10 @@ export interface ListenUrl {
   readonly port: number;
 }
 
-/** Addresses as etcd takes them: scheme, host and port, no path; sorted. Throws ConfigError with etcd's words. */
+/**
+ * Parses and sorts a list of URLs. Each needs a scheme, host and port, and no path. Throws ConfigError with
+ * etcd's message.
+ */
 function parseUrls(flag: string, value: string): readonly string[] {
   const texts = value.split(',').map((text) => text.trim());
   for (const text of texts) checkUrl(flag, text);
@@ -321,24 +324,27 @@ function parseUrls(flag: string, value: string): readonly string[] {
 }
 
 function checkUrl(flag: string, text: string): void {
-  const wrong = (reason: string): ConfigError =>
+  const invalid = (reason: string): ConfigError =>
     new ConfigError(`invalid value "${text}" for flag -${flag}: ${reason}`);
   const match = /^([a-zA-Z][a-zA-Z0-9+.-]*):\/\/([^/?#]*)(.*)$/.exec(text);
   if (match === null) {
-    throw wrong(`URL scheme must be http, https, unix, or unixs: ${text}`);
+    throw invalid(`URL scheme must be http, https, unix, or unixs: ${text}`);
   }
   const [, scheme = '', authority = '', rest = ''] = match;
-  if (scheme === 'unix' || scheme === 'unixs') throw wrong('unix sockets are not served');
+  if (scheme === 'unix' || scheme === 'unixs') throw invalid('unix sockets are not supported');
   if (scheme !== 'http' && scheme !== 'https') {
-    throw wrong(`URL scheme must be http, https, unix, or unixs: ${text}`);
+    throw invalid(`URL scheme must be http, https, unix, or unixs: ${text}`);
   }
   const port = /^(?:\[[^\]]*\]|[^:[\]]*):(\d+)$/.exec(authority)?.[1];
-  if (port === undefined) throw wrong(`URL address does not have the form "host:port": ${text}`);
-  if (Number(port) > 65535) throw wrong(`port ${port} is above 65535`);
-  if (rest !== '') throw wrong(`URL must not contain a path: ${text}`);
+  if (port === undefined) throw invalid(`URL address does not have the form "host:port": ${text}`);
+  if (Number(port) > 65535) throw invalid(`port ${port} is above 65535`);
+  if (rest !== '') throw invalid(`URL must not contain a path: ${text}`);
 }
 
-/** Where to listen: names other than localhost are refused, since nobody knows which addresses they mean here. */
+/**
+ * Parses URLs to listen on. Rejects host names other than localhost, because they don't identify a local
+ * interface.
+ */
 function parseListenUrls(flag: string, value: string): readonly ListenUrl[] {
   return parseUrls(flag, value).map((text) => {
     const [, scheme, authority] = /^(https?):\/\/(.*)$/.exec(text) as unknown as [string, string, string];

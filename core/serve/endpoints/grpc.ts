@@ -1,11 +1,12 @@
 /**
- * etcd's gRPC services. Most calls are one request to the member and its answer. Three are more:
+ * etcd's gRPC services. Most methods are unary and pass one request to the member. Three use streams:
  *
- * - LeaseKeepAlive: a stream in which each request gets one answer, in order.
- * - Watch: a stream of requests and one of answers, which the member sends only as fast as the connection takes them.
- * - Snapshot: the database's file in pieces, each when the one before is gone, then its SHA-256.
+ * - LeaseKeepAlive: each request gets one response, in order.
+ * - Watch: bidirectional. The member sends responses only as fast as the connection accepts them.
+ * - Snapshot: sends the database file one chunk at a time, followed by its SHA-256.
  *
- * A client may require a leader: its streams end when the member has known none for three election timeouts.
+ * If a client requires a leader, its streams end once the member has had no leader for three election
+ * timeouts.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -37,7 +38,7 @@ import type { ServedMember } from '../host/member_host.ts';
 import type { CertificateNames } from '../security/tokens.ts';
 import { type Call, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';
 
-/** The services of etcd that are methods of the member. */
+/** Returns the gRPC methods that the member handles directly. */
 export function memberMethods(
   host: ServedMember,
   credentials: Credentials,
@@ -53,19 +54,19 @@ export function memberMethods(
   ];
 }
 
-/** All methods with one answer for one request: they go to the member as they are. */
+/** Returns the unary methods. Each passes its request to the member unchanged. */
 function unaryMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
   const serve = (kind: RequestKind, call: Call): void => {
-    const answer = (response: ClientResponse): void => {
+    const respond = (response: ClientResponse): void => {
       if (!call.isOpen) return;
       if (response.kind === 'error') call.end(response);
       else if (host.unread.admit(call.socket, response, (release) => call.whenFlushed(release)))
-        call.answer(bodyOf(response));
+        call.respond(bodyOf(response));
       else call.end(errors.tooManyRequests);
     };
     call.onRequest = (request) => {
-      if (requiresLeader(call) && host.member.leader === noNode) answer(errors.noLeader);
-      else host.call(requestOf(kind, request), credentials.ofCall(call), answer);
+      if (requiresLeader(call) && host.member.leader === noNode) respond(errors.noLeader);
+      else host.call(requestOf(kind, request), credentials.ofCall(call), respond);
     };
   };
   return requestKinds
@@ -73,7 +74,7 @@ function unaryMethods(host: ServedMember, credentials: Credentials): readonly Se
     .map((kind) => served<unknown, unknown>(methodOf(rpcOf(kind), 'unary'), (call) => serve(kind, call)));
 }
 
-/** LeaseKeepAlive: a stream in which each request gets one answer, in order. */
+/** Serves a LeaseKeepAlive stream. Each request gets one response, in order. */
 function serveKeepAlives(
   host: ServedMember,
   credentials: Credentials,
@@ -83,18 +84,18 @@ function serveKeepAlives(
   const requests: LeaseKeepAliveRequest[] = [];
   const token = credentials.ofCall(call);
   let isWaiting = false;
-  let hasAll = false;
+  let requestsEnded = false;
   const next = (): void => {
     if (isWaiting) return;
     const request = requests.shift();
     if (requests.length === 0) call.setPaused(false);
-    if (request === undefined) return hasAll ? call.end() : undefined;
+    if (request === undefined) return requestsEnded ? call.end() : undefined;
     isWaiting = true;
-    host.call({ kind: 'lease_keep_alive', lease_keep_alive: request }, token, answer);
+    host.call({ kind: 'lease_keep_alive', lease_keep_alive: request }, token, respond);
   };
-  const answer = (response: ClientResponse): void => {
+  const respond = (response: ClientResponse): void => {
     if (response.kind === 'lease_keep_alive') {
-      // The next one when this is gone: who does not read is not served on.
+      // Backpressure: handle the next request only after this response is written.
       call.send(response.lease_keep_alive, () => {
         isWaiting = false;
         next();
@@ -107,14 +108,14 @@ function serveKeepAlives(
     next();
   };
   call.onRequestsEnded = () => {
-    hasAll = true;
+    requestsEnded = true;
     next();
   };
 }
 
 /**
- * Watch: a stream of requests and a stream of answers, which the member sends only as fast as the connection takes them. The end of the requests is
- * not the end of the watch: it goes on until the client cancels it or is gone.
+ * Serves a Watch stream. The member sends responses only as fast as the connection accepts them. The watch
+ * outlives the client's half-close and continues until the client cancels or disconnects.
  */
 function serveWatch(
   host: ServedMember,
@@ -125,7 +126,7 @@ function serveWatch(
   let isClosedByMember = false;
   const watch = host.openWatch(
     {
-      onAnswer: (response) => call.send(response, () => watch.taken(1)),
+      onResponse: (response) => call.send(response, () => watch.taken(1)),
       onClosed(reason) {
         isClosedByMember = true;
         call.end(errorOfReason(reason));
@@ -134,25 +135,25 @@ function serveWatch(
     credentials.ofCall(call),
   );
   if (isClosedByMember) return;
-  const forget = requiresLeader(call) ? monitor.add(() => call.end(errors.noLeader)) : null;
+  const unregister = requiresLeader(call) ? monitor.add(() => call.end(errors.noLeader)) : null;
   call.onRequest = (request) => watch.request(request);
   call.onEnded = () => {
-    forget?.();
+    unregister?.();
     if (!isClosedByMember) watch.close();
   };
 }
 
-/** Bytes of the file in one message (etcd: snapshotSendBufferSize). */
-const pieceBytes = 32 * 1024;
+/** Bytes of the database file per message (etcd: snapshotSendBufferSize). */
+const chunkBytes = 32 * 1024;
 
-/** As etcd 3.4 sends them: without a header that says anything. */
+/** etcd 3.4 leaves the header of snapshot responses empty. */
 const emptyHeader = { cluster_id: 0n, member_id: 0n, revision: 0, raft_term: 0 };
 
 /**
- * The database in pieces, then its SHA-256, by which `snapshot restore` knows that it is whole. Rejects with RequestFailure if the token's
- * owner may not have it. Whoever does not take all of it must end it (`return`).
+ * Yields the database in chunks, then its SHA-256, which `snapshot restore` verifies. Rejects with
+ * RequestFailure if the token lacks permission. A caller that stops early must call `return()`.
  */
-export async function* snapshotPieces(
+export async function* snapshotChunks(
   host: ServedMember,
   token: ByteString | undefined,
 ): AsyncGenerator<SnapshotResponse, void> {
@@ -161,32 +162,38 @@ export async function* snapshotPieces(
   const hash = createHash('sha256');
   try {
     const { sizeBytes } = backup;
-    for (let at = 0; at < sizeBytes; at += pieceBytes) {
-      const piece = await backup.read(at, Math.min(pieceBytes, sizeBytes - at));
-      hash.update(piece);
-      const remaining_bytes = sizeBytes - at - piece.length;
-      yield { header: emptyHeader, remaining_bytes, blob: fromBytes(piece) };
+    for (let at = 0; at < sizeBytes; at += chunkBytes) {
+      const chunk = await backup.read(at, Math.min(chunkBytes, sizeBytes - at));
+      hash.update(chunk);
+      const remaining_bytes = sizeBytes - at - chunk.length;
+      yield { header: emptyHeader, remaining_bytes, blob: fromBytes(chunk) };
     }
     yield { header: emptyHeader, remaining_bytes: 0, blob: fromBytes(hash.digest()) };
-    host.figures.snapshots.observe((performance.now() - startedMs) / 1000);
+    host.metrics.snapshots.observe((performance.now() - startedMs) / 1000);
   } finally {
     await backup.close();
   }
 }
 
-/** Sends a piece when the one before is gone. `write` calls back when it is; `gone` resolves when nobody reads any more. */
+/**
+ * Sends one chunk at a time. `write` calls `sent` once the chunk is written. `gone` resolves when the client
+ * disconnects.
+ */
 export async function sendSnapshot(
-  pieces: AsyncIterable<SnapshotResponse>,
-  write: (piece: SnapshotResponse, sent: () => void) => void,
+  chunks: AsyncIterable<SnapshotResponse>,
+  write: (chunk: SnapshotResponse, sent: () => void) => void,
   gone: Promise<false>,
 ): Promise<void> {
-  for await (const piece of pieces) {
-    const sent = new Promise<true>((resolve) => write(piece, () => resolve(true)));
+  for await (const chunk of chunks) {
+    const sent = new Promise<true>((resolve) => write(chunk, () => resolve(true)));
     if (!(await Promise.race([gone, sent]))) return;
   }
 }
 
-/** Why there is no (more of a) snapshot: the member's own reason, or that its file can't be read. */
+/**
+ * Converts a failure during a snapshot, either a rejection by the member or a read error, to an error
+ * response.
+ */
 export function snapshotError(failure: unknown): ErrorResponse {
   if (failure instanceof RequestFailure) return failure.response;
   return errorOfReason(reasonOf(failure));
@@ -196,8 +203,8 @@ function snapshotMethod(host: ServedMember, credentials: Credentials): ServedMet
   return served(methodOf(snapshotRpc, 'serverStream'), (call) => {
     const gone = new Promise<false>((resolve) => (call.onEnded = () => resolve(false)));
     call.onRequest = () => {
-      const pieces = snapshotPieces(host, credentials.ofCall(call));
-      sendSnapshot(pieces, (piece, sent) => call.send(piece, sent), gone).then(
+      const chunks = snapshotChunks(host, credentials.ofCall(call));
+      sendSnapshot(chunks, (chunk, sent) => call.send(chunk, sent), gone).then(
         () => call.end(),
         (failure: unknown) => call.end(snapshotError(failure)),
       );
@@ -207,9 +214,9 @@ function snapshotMethod(host: ServedMember, credentials: Credentials): ServedMet
 
 type Caller = Pick<Call, 'headers' | 'socket'>;
 
-/** Tells who calls: by a token, or, with --client-cert-auth, by the certificate's name. */
+/** Identifies the caller by its auth token or, with --client-cert-auth, by its certificate's common name. */
 export class Credentials {
-  /** Null: certificates name nobody. */
+  /** Null if certificates are not used to identify users. */
   private readonly names: CertificateNames | null;
 
   constructor(names: CertificateNames | null) {
@@ -227,43 +234,43 @@ export class Credentials {
     return typeof name === 'string' && name !== '' ? this.names.tokenFor(name) : undefined;
   }
 
-  /** The same for a request of the JSON gateway, whose connection has no name of its own (etcd, too, refuses to take it). */
+  /** Returns the token of a JSON gateway request. As in etcd, the gateway ignores the certificate's name. */
   ofHeader(authorization: string | undefined): ByteString | undefined {
     return authorization === undefined || authorization === '' ? undefined : fromText(authorization);
   }
 }
 
-/** Whether the caller wants no answer from a member that knows no leader (clientv3: WithRequireLeader). */
+/** Whether the call must fail on a member that has no leader (clientv3: WithRequireLeader). */
 function requiresLeader({ headers }: Caller): boolean {
   return headers['hasleader'] === 'true';
 }
 
-/** Election timeouts without a leader after which streams that need one are ended (etcd: maxNoLeaderCnt). */
+/** Streams that require a leader end after this many election timeouts without one (etcd: maxNoLeaderCnt). */
 const leaderlessMax = 3;
 
-/** Ends streams of clients that require a leader when there is none for some time. */
+/** Ends the streams that require a leader when the member has had none for too long. */
 export class LeaderMonitor {
   private readonly member: Pick<Member, 'leader'>;
-  private readonly enders = new Set<() => void>();
+  private readonly endCallbacks = new Set<() => void>();
   private readonly handle: NodeJS.Timeout;
   private leaderless = 0;
   private leader: NodeId = noNode;
-  /** How often another member was found to lead than before, as often as it is looked. */
+  /** The number of leader changes seen, sampled once per election timeout. */
   changes = 0;
 
   constructor(member: Pick<Member, 'leader'>, electionMs: number) {
     this.member = member;
-    this.handle = setInterval(() => this.look(), electionMs);
+    this.handle = setInterval(() => this.poll(), electionMs);
     this.handle.unref();
   }
 
-  /** Returns how to leave. */
+  /** Registers a callback that ends a stream. Returns a function that unregisters it. */
   add(end: () => void): () => void {
-    this.enders.add(end);
-    return () => void this.enders.delete(end);
+    this.endCallbacks.add(end);
+    return () => void this.endCallbacks.delete(end);
   }
 
-  private look(): void {
+  private poll(): void {
     const { leader } = this.member;
     if (leader !== noNode && leader !== this.leader) {
       this.leader = leader;
@@ -271,8 +278,8 @@ export class LeaderMonitor {
     }
     this.leaderless = leader === noNode ? this.leaderless + 1 : 0;
     if (this.leaderless < leaderlessMax) return;
-    for (const end of this.enders) end();
-    this.enders.clear();
+    for (const end of this.endCallbacks) end();
+    this.endCallbacks.clear();
   }
 
   stop(): void {
@@ -280,7 +287,7 @@ export class LeaderMonitor {
   }
 }
 
-/** The messages as .proto files, for those who ask what there is; the wire itself goes by the tables. */
+/** The .proto files, used only for reflection. Encoding and decoding use the message schemas. */
 export const protoFiles = [
   'kv.proto',
   'auth.proto',
@@ -289,14 +296,14 @@ export const protoFiles = [
   'v3election.proto',
 ] as const;
 
-/** The folder of the .proto files, null if they were not delivered. */
+/** Returns the directory of the .proto files, or null if the package does not include them. */
 export function protoFolder(): string | null {
   const folder = fileURLToPath(new URL('core/serve/proto/', packageRoot));
   return existsSync(`${folder}rpc.proto`) ? folder : null;
 }
 
-/** Health checks and reflection, about these methods. */
-export async function informationMethods(
+/** Returns the health and reflection methods that describe `methods`. */
+export async function healthAndReflectionMethods(
   methods: readonly ServedMethod[],
   log: Log,
 ): Promise<ServedMethod[]> {
@@ -324,7 +331,7 @@ async function reflectionMethods(folder: string, services: string[]): Promise<Se
   );
 }
 
-/** grpc.health.v1: a member that answers at all is serving, as etcd 3.4 is. */
+/** grpc.health.v1. As in etcd 3.4, any member that responds reports SERVING. */
 function healthMethods(services: readonly string[]): ServedMethod[] {
   const request = messageSchema('HealthCheckRequest', { service: string(1) });
   const response = messageSchema('HealthCheckResponse', { status: uint32(1) });
@@ -333,7 +340,7 @@ function healthMethods(services: readonly string[]): ServedMethod[] {
   return [
     served(methodOf(rpc('Check'), 'unary'), (call) => {
       call.onRequest = ({ service }) => {
-        if (services.includes(service)) call.answer(serving);
+        if (services.includes(service)) call.respond(serving);
         else call.end({ code: grpcCodes.NOT_FOUND, message: 'unknown service' });
       };
     }),

@@ -1,13 +1,14 @@
 /**
- * gRPC on node:http2 (gRPC's PROTOCOL-HTTP2.md). A call is one stream:
+ * A gRPC server on node:http2 (see gRPC's PROTOCOL-HTTP2.md). Each call is one stream:
  *
- *     client   HEADERS :path=/etcdserverpb.KV/Put      DATA [packed? 1 byte] [length, 4 bytes] [message] ...
- *     server   HEADERS :status=200                     DATA the same ...                 HEADERS grpc-status=0, grpc-message
+ *     client  HEADERS :path=/etcdserverpb.KV/Put  DATA [compressed: 1 byte][length: 4 bytes][message]...
+ *     server  HEADERS :status=200                 DATA (same framing)...  HEADERS grpc-status, grpc-message
  *
- * A call ends once: by its handler, by its deadline, by what can't be read, or because the client is gone. After that its handler hears nothing
- * more, and what it sends goes nowhere. Refusals have the words of Go's server, which etcd's clients know.
+ * A call ends exactly once: when its handler ends it, its deadline expires, a request is malformed or the
+ * client disconnects. After that the handler gets no more requests, and its responses are dropped. Error
+ * messages match Go's gRPC server, because etcd clients depend on them.
  *
- * Why not the server of grpc-js, whose client `ctl` uses: this one answers a fifth more puts (docs/concepts/performance.md).
+ * This server is used instead of grpc-js's because it handles 20% more puts (docs/concepts/performance.md).
  */
 import http2, { type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -39,7 +40,10 @@ export interface GrpcMethod<Request, Response> extends MethodDefinition<Request,
   readonly responseSchema?: MessageSchema<Response>;
 }
 
-/** A method as grpc-js describes one. Its messages are written and read by their tables: the same as in the log and on the peers' wire. */
+/**
+ * Builds a grpc-js method definition. It encodes messages with the same schemas as the log and the peer
+ * protocol.
+ */
 export function methodOf<Request, Response>(
   { grpcPath, request, response }: Pick<Rpc<Request, Response>, 'grpcPath' | 'request' | 'response'>,
   streaming: Streaming,
@@ -56,13 +60,15 @@ export function methodOf<Request, Response>(
   };
 }
 
-/** A method and what answers it. */
+/** A method and its handler. */
 export interface ServedMethod {
   readonly definition: GrpcMethod<unknown, unknown>;
   readonly begin: (call: Call) => void;
 }
 
-/** `begin` is given each call before its first request, and says what is to become of that. */
+/**
+ * Pairs a method with its handler. `begin` runs before a call's first request and sets the call's callbacks.
+ */
 export function served<Request, Response>(
   definition: GrpcMethod<Request, Response>,
   begin: (call: Call<Request, Response>) => void,
@@ -70,24 +76,24 @@ export function served<Request, Response>(
   return { definition, begin } as unknown as ServedMethod;
 }
 
-/** `Put` of `/etcdserverpb.KV/Put`. */
+/** Returns `Put` for `/etcdserverpb.KV/Put`. */
 export function methodName(grpcPath: string): string {
   return grpcPath.slice(grpcPath.lastIndexOf('/') + 1);
 }
 
-/** `etcdserverpb.KV` of `/etcdserverpb.KV/Put`. */
+/** Returns `etcdserverpb.KV` for `/etcdserverpb.KV/Put`. */
 export function serviceName(grpcPath: string): string {
   return grpcPath.slice(1, grpcPath.lastIndexOf('/'));
 }
 
-/** gRPC's codes as Go names them, by their numbers: `NotFound` is 5. */
+/** Go's names for the gRPC status codes, indexed by code: `NotFound` is 5. */
 export const codeNames: readonly string[] =
   `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted FailedPrecondition Aborted
   OutOfRange Unimplemented Internal Unavailable DataLoss Unauthenticated`.split(/\s+/);
 
-/** Counts the calls of one method, and their messages. */
-export interface CallFigures {
-  /** Returns what is to be told the code with which that call has ended. */
+/** Counts one method's calls and messages. */
+export interface CallMetrics {
+  /** Records the start of a call. Returns a callback to invoke with the call's final status code. */
   begin(): (code: number) => void;
   received(bytes: number): void;
   sent(bytes: number): void;
@@ -97,38 +103,38 @@ export interface CallFigures {
 
 type Status = Pick<ErrorResponse, 'code' | 'message'>;
 
-/** Before each message: whether it is packed, and its length. */
+/** The size of a message's prefix: a compression flag and the length. */
 export const prefixBytes = 5;
-/** A message may be 512 KiB larger than a request (etcd: grpcOverheadBytes). */
+/** The largest request plus 512 KiB of overhead (etcd: grpcOverheadBytes). */
 const messageBytesMax = requestBytesMax + 512 * 1024;
-/** Of a status: clients refuse long headers. */
+/** Status messages are truncated to this length, because clients reject long headers. */
 const messageLengthMax = 2000;
 
 const responseHeaders = { ':status': 200, 'content-type': 'application/grpc' };
 const withTrailers = { waitForTrailers: true, sendDate: false };
 const withoutBody = { endStream: true, sendDate: false };
-const nobody = (): void => undefined;
+const noop = (): void => undefined;
 
 export class Call<Request = unknown, Response = unknown> {
   readonly headers: IncomingHttpHeaders;
   readonly socket: Socket;
-  /** Unless its method takes a stream, only the first request is told. */
-  onRequest: (request: Request) => void = nobody;
-  /** The client has sent its last request. */
-  onRequestsEnded: () => void = nobody;
-  /** It has ended, however that came. */
-  onEnded: () => void = nobody;
+  /** Called for each request. Called at most once unless the method takes a request stream. */
+  onRequest: (request: Request) => void = noop;
+  /** Called when the client has sent its last request. */
+  onRequestsEnded: () => void = noop;
+  /** Called when the call ends for any reason. */
+  onEnded: () => void = noop;
   private readonly stream: ServerHttp2Stream;
   private readonly writer: ResponseWriter;
   private readonly method: GrpcMethod<Request, Response>;
-  private readonly figures: CallFigures;
-  /** Null: it has ended. */
+  private readonly metrics: CallMetrics;
+  /** Records the final status code. Null once the call has ended. */
   private count: ((code: number) => void) | null;
   private deadline: NodeJS.Timeout | undefined;
   private takesRequests = true;
-  /** What has come of the next request, and how much there must be before it is looked at again. */
-  private pieces: Buffer[] = [];
-  private piecesBytes = 0;
+  /** The buffered start of the next request. Parsing resumes once `neededBytes` have arrived. */
+  private buffered: Buffer[] = [];
+  private bufferedBytes = 0;
   private neededBytes = prefixBytes;
 
   constructor(
@@ -136,7 +142,7 @@ export class Call<Request = unknown, Response = unknown> {
     headers: IncomingHttpHeaders,
     socket: Socket,
     method: GrpcMethod<Request, Response>,
-    figures: CallFigures,
+    metrics: CallMetrics,
     scheduler: ResponseScheduler,
   ) {
     this.writer = new ResponseWriter(scheduler, socket, stream);
@@ -144,12 +150,13 @@ export class Call<Request = unknown, Response = unknown> {
     this.headers = headers;
     this.socket = socket;
     this.method = method;
-    this.figures = figures;
-    this.count = figures.begin();
-    stream.on('data', (piece: Buffer) => this.onData(piece));
+    this.metrics = metrics;
+    this.count = metrics.begin();
+    stream.on('data', (chunk: Buffer) => this.onData(chunk));
     stream.on('end', () => this.onDataEnded());
-    const gone = (): void => this.leave(grpcCodes.CANCELLED);
-    // Node closes a stream that was reset without an error only when all of it was read.
+    const gone = (): void => this.finish(grpcCodes.CANCELLED);
+    // After a reset without an error, Node emits 'close' only once all data was read, so also handle
+    // 'aborted'.
     stream.on('close', gone).on('aborted', gone);
     const ms = timeoutMsOf(headers['grpc-timeout']);
     if (ms !== null) this.deadline = setTimeout(() => this.end(deadlineExceeded), ms);
@@ -159,15 +166,18 @@ export class Call<Request = unknown, Response = unknown> {
     return this.count !== null && !this.stream.closed && !this.stream.destroyed;
   }
 
-  /** One of a stream of answers. `sent` is called when the connection has taken it, unless the call has ended by then. */
-  send(response: Response, sent: () => void = nobody): void {
+  /**
+   * Sends one response of a stream. Calls `sent` once the connection has accepted it, unless the call has
+   * ended.
+   */
+  send(response: Response, sent: () => void = noop): void {
     if (!this.isOpen) return;
     this.sendHeaders();
     this.writer.write(response, this.chunks(response), () => this.isOpen && sent());
   }
 
   /** Sends the only response and ends the call. */
-  answer(response: Response): void {
+  respond(response: Response): void {
     if (!this.isOpen) return;
     this.sendHeaders();
     if (isSmallResponse(response)) return this.close(null, this.framed(response));
@@ -180,20 +190,20 @@ export class Call<Request = unknown, Response = unknown> {
     this.writer.afterQueued(then);
   }
 
-  /** After all that was sent. `status`: what went wrong. */
+  /** Ends the call after all queued responses. `status` is the error, or null for OK. */
   end(status: Status | null = null): void {
     if (!this.isOpen) return;
     if (this.stream.headersSent) return this.close(status);
     refuse(this.stream, status);
-    this.leave(status?.code ?? 0);
+    this.finish(status?.code ?? 0);
   }
 
-  /** Told when the last byte has left, or the client is gone. */
+  /** Calls `then` when the last byte has been sent or the client has disconnected. */
   whenFlushed(then: () => void): void {
     this.stream.on('close', then);
   }
 
-  /** While it is paused, the client can send no more than the stream's window. */
+  /** Pauses or resumes reading. While paused, the client can send at most one flow-control window. */
   setPaused(isPaused: boolean): void {
     if (isPaused) this.stream.pause();
     else this.stream.resume();
@@ -210,7 +220,7 @@ export class Call<Request = unknown, Response = unknown> {
       return;
     }
     const { length, chunks } = yield* measureProtobuf(schema, response);
-    this.figures.sent(length);
+    this.metrics.sent(length);
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(length, 1);
     yield prefix;
@@ -219,7 +229,7 @@ export class Call<Request = unknown, Response = unknown> {
 
   private framed(response: Response): Buffer {
     const message = this.method.responseSerialize(response);
-    this.figures.sent(message.length);
+    this.metrics.sent(message.length);
     const bytes = Buffer.allocUnsafe(prefixBytes + message.length);
     bytes[0] = 0;
     bytes.writeUInt32BE(message.length, 1);
@@ -229,28 +239,28 @@ export class Call<Request = unknown, Response = unknown> {
 
   private close(status: Status | null, last?: Buffer): void {
     const { stream } = this;
-    stream.on('wantTrailers', () => stream.sendTrailers(fieldsOf(status)));
+    stream.on('wantTrailers', () => stream.sendTrailers(trailersOf(status)));
     this.writer.end(last);
-    this.leave(status?.code ?? 0);
+    this.finish(status?.code ?? 0);
   }
 
-  private leave(code: number): void {
+  private finish(code: number): void {
     const { count } = this;
     if (count === null) return;
     this.count = null;
     this.takesRequests = false;
-    this.pieces = [];
+    this.buffered = [];
     if (this.deadline !== undefined) clearTimeout(this.deadline);
     if (this.method.requestStream) this.stream.resume();
     count(code);
     this.onEnded();
   }
 
-  private onData(piece: Buffer): void {
+  private onData(chunk: Buffer): void {
     if (!this.takesRequests) return;
-    this.pieces.push(piece);
-    if ((this.piecesBytes += piece.length) < this.neededBytes) return;
-    let bytes = this.pieces.length === 1 ? piece : Buffer.concat(this.pieces);
+    this.buffered.push(chunk);
+    if ((this.bufferedBytes += chunk.length) < this.neededBytes) return;
+    let bytes = this.buffered.length === 1 ? chunk : Buffer.concat(this.buffered);
     this.neededBytes = prefixBytes;
     while (this.takesRequests && bytes.length >= prefixBytes) {
       const length = bytes.readUInt32BE(1);
@@ -262,26 +272,26 @@ export class Call<Request = unknown, Response = unknown> {
       this.onMessage(bytes[0] !== 0, bytes.subarray(prefixBytes, prefixBytes + length));
       bytes = bytes.subarray(prefixBytes + length);
     }
-    this.pieces = bytes.length === 0 ? [] : [bytes];
-    this.piecesBytes = bytes.length;
+    this.buffered = bytes.length === 0 ? [] : [bytes];
+    this.bufferedBytes = bytes.length;
   }
 
-  private onMessage(isPacked: boolean, bytes: Buffer): void {
+  private onMessage(isCompressed: boolean, bytes: Buffer): void {
     this.takesRequests = this.method.requestStream;
     let request: Request;
     try {
-      const message = isPacked ? unzipSync(bytes, { maxOutputLength: messageBytesMax }) : bytes;
-      this.figures.received(message.length);
+      const message = isCompressed ? unzipSync(bytes, { maxOutputLength: messageBytesMax }) : bytes;
+      this.metrics.received(message.length);
       request = this.method.requestDeserialize(message);
     } catch (error) {
-      return this.end(unreadable(error));
+      return this.end(decodeErrorStatus(error));
     }
     this.onRequest(request);
   }
 
   private onDataEnded(): void {
     if (!this.takesRequests) return;
-    if (this.method.requestStream && this.piecesBytes === 0) this.onRequestsEnded();
+    if (this.method.requestStream && this.bufferedBytes === 0) this.onRequestsEnded();
     else this.end({ code: grpcCodes.INTERNAL, message: 'unexpected EOF' });
   }
 }
@@ -293,61 +303,68 @@ function tooLarge(size: number | string): Status {
   return { code: grpcCodes.RESOURCE_EXHAUSTED, message };
 }
 
-function unreadable(error: unknown): Status {
-  if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return tooLarge('unpacked');
+function decodeErrorStatus(error: unknown): Status {
+  if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return tooLarge('decompressed');
   return { code: grpcCodes.INTERNAL, message: `grpc: error unmarshalling request: ${reasonOf(error)}` };
 }
 
 const unitsMs: Readonly<Record<string, number>> = { H: 3.6e6, M: 6e4, S: 1e3, m: 1, u: 1e-3, n: 1e-6 };
 
-/** Null: none, or further off than a timer can count. */
+/** Parses a grpc-timeout header. Returns null if the timeout is too long for `setTimeout` or absent. */
 function timeoutMsOf(header: unknown): number | null {
   const [, count, unit = ''] = (typeof header === 'string' && /^(\d{1,8})([HMSmun])$/.exec(header)) || [];
   const ms = Math.ceil(Number(count) * (unitsMs[unit] ?? 0));
   return ms < 2 ** 31 ? ms : null;
 }
 
-/** Null: all is well. A header holds printable ASCII, and neither begins nor ends with a space. */
-function fieldsOf(status: Status | null): Record<string, string> {
+/**
+ * Returns the trailers for `status` (null means OK). Percent-encodes the message, because a header value must
+ * be printable ASCII without leading or trailing spaces.
+ */
+function trailersOf(status: Status | null): Record<string, string> {
   if (status === null) return { 'grpc-status': '0' };
   const text = status.message.slice(0, messageLengthMax);
   const escape = (found: string): string => Buffer.from(found).toString('hex').replace(/../g, '%$&');
   return { 'grpc-status': String(status.code), 'grpc-message': text.replace(/[^ -$&-~]+|^ | $/g, escape) };
 }
 
-/** Ends a call that has had no answer, in one frame. */
+/** Ends a call that has sent no response with a single trailers-only frame. */
 function refuse(stream: ServerHttp2Stream, status: Status | null, httpStatus = 200): void {
-  const headers = { ...responseHeaders, ':status': httpStatus, ...fieldsOf(status) };
+  const headers = { ...responseHeaders, ':status': httpStatus, ...trailersOf(status) };
   stream.respond(headers, withoutBody);
 }
 
 // --- connections
 
-/** Memory of one connection for streams and headers, in MB: thousands of watches share one. */
+/**
+ * Memory limit per connection for streams and headers, in MB. Thousands of watches may share a connection.
+ */
 const sessionMemoryMb = 1024;
-/** What a client may send before it hears that it was read. With HTTP/2's own 64 KiB, a large value waits sixteen times for that. */
+/**
+ * The flow-control window. With HTTP/2's default of 64 KiB, a 1 MiB value would wait for 16 window updates.
+ */
 const windowBytes = 1024 * 1024;
 
 export class GrpcServer {
-  private readonly methods = new Map<string, ServedMethod & { readonly figures: CallFigures }>();
+  private readonly methods = new Map<string, ServedMethod & { readonly metrics: CallMetrics }>();
   private readonly sessions = new Set<ServerHttp2Session>();
   private readonly streamsMax: number;
   private readonly scheduler: ResponseScheduler;
 
-  /** `streamsMax`: calls at once on one connection. */
+  /** `streamsMax` limits the concurrent calls per connection. */
   constructor(
     methods: readonly ServedMethod[],
-    figuresOf: (method: ServedMethod) => CallFigures,
+    metricsOf: (method: ServedMethod) => CallMetrics,
     streamsMax: number,
     scheduler = new ResponseScheduler(),
   ) {
     this.scheduler = scheduler;
     for (const method of methods)
-      this.methods.set(method.definition.path, { ...method, figures: figuresOf(method) });
+      this.methods.set(method.definition.path, { ...method, metrics: metricsOf(method) });
     this.streamsMax = Math.min(streamsMax, 2 ** 32 - 1);
   }
 
-  /** A connection that speaks HTTP/2, of which nothing was read yet. */
+  /** Takes over an HTTP/2 connection whose data is still unread. */
   accept(socket: Socket): void {
     const session = http2.performServerHandshake(gated(socket), {
       maxSessionMemory: sessionMemoryMb,
@@ -356,14 +373,14 @@ export class GrpcServer {
     this.sessions.add(session);
     session.on('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes));
     session.on('close', () => this.sessions.delete(session));
-    // Whatever it is, it has ended this connection and no other.
-    session.on('error', nobody);
+    // A session error closes only that connection, so it needs no handling.
+    session.on('error', noop);
     session.on('stream', (stream, headers) => this.onStream(stream, headers, socket));
   }
 
   private onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, socket: Socket): void {
-    stream.on('error', nobody);
-    // Taken back in the packet in which it came.
+    stream.on('error', noop);
+    // The client reset the stream in the same packet that opened it.
     if (stream.closed || stream.destroyed) return;
     const { ':path': path = '', 'content-type': type = '' } = headers;
     const method = this.methods.get(path);
@@ -374,7 +391,7 @@ export class GrpcServer {
         415,
       );
     else if (method === undefined) refuse(stream, this.unknown(path));
-    else method.begin(new Call(stream, headers, socket, method.definition, method.figures, this.scheduler));
+    else method.begin(new Call(stream, headers, socket, method.definition, method.metrics, this.scheduler));
   }
 
   private unknown(path: string): Status {
@@ -384,7 +401,7 @@ export class GrpcServer {
     return { code: grpcCodes.UNIMPLEMENTED, message: `unknown ${what} ${service}` };
   }
 
-  /** Tells all clients to begin no more calls; a connection ends with its last one. */
+  /** Sends GOAWAY to all clients. Each connection closes when its last call ends. */
   drain(): void {
     for (const session of this.sessions) session.close();
   }

@@ -1,6 +1,6 @@
 /**
- * What is asked over HTTP/1 on a client address: gRPC's services in JSON (etcd's grpc-gateway), /health and /version here; /metrics and /v2 by
- * the parts that are given.
+ * Routes HTTP/1 requests on client URLs. This file serves the JSON gateway (etcd's grpc-gateway), /health and
+ * /version. The handlers for /metrics and /v2 are passed in.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errors } from '../../api/errors.ts';
@@ -22,14 +22,14 @@ import { cleanPath } from '../../store/v2/tree.ts';
 import { etcdVersion } from '../../version.ts';
 import { errorOfReason, RequestFailure } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
-import { type Credentials, sendSnapshot, snapshotError, snapshotPieces } from './grpc.ts';
+import { type Credentials, sendSnapshot, snapshotError, snapshotChunks } from './grpc.ts';
 import type { LockGateway } from './lock.ts';
 import {
-  answerJson,
-  answerText,
+  sendJson,
+  sendText,
   beginStream,
   createBodyWriter,
-  type HttpPart,
+  type HttpHandler,
   invalidArgument,
   notFound,
   percentDecoded,
@@ -41,39 +41,39 @@ import {
   whenClosed,
 } from './reply.ts';
 
-interface HttpFaceParts {
+interface HttpRouterOptions {
   readonly host: ServedMember;
-  readonly origins: Origins;
+  readonly origins: OriginPolicy;
   readonly gateway: Gateway;
-  readonly metrics: HttpPart;
-  /** Null: the v2 API is off. */
-  readonly v2: HttpPart | null;
+  readonly metrics: HttpHandler;
+  /** Null if the v2 API is disabled. */
+  readonly v2: HttpHandler | null;
 }
 
-/** Everything that is asked over HTTP/1 on a client address. */
-export class HttpFace {
-  private readonly parts: HttpFaceParts;
+/** Handles all HTTP/1 requests on client URLs. */
+export class HttpRouter {
+  private readonly parts: HttpRouterOptions;
 
-  constructor(parts: HttpFaceParts) {
+  constructor(parts: HttpRouterOptions) {
     this.parts = parts;
   }
 
   handle(request: IncomingMessage, response: ServerResponse): void {
-    // A client that is gone is told nothing more.
+    // Ignore write errors: the client has disconnected.
     response.on('error', () => undefined);
-    const asked = targetOf(request.url ?? '/');
-    if (asked === null) {
+    const target = targetOf(request.url ?? '/');
+    if (target === null) {
       response.setHeader('Connection', 'close');
-      answerText(response, 400, '400 Bad Request');
+      sendText(response, 400, '400 Bad Request');
       return;
     }
     if (!this.parts.origins.admits(request, response)) return;
-    if (asked.isClean) this.route(request, response, asked.path);
-    else redirect(request, response, asked);
+    if (target.isClean) this.route(request, response, target.path);
+    else redirect(request, response, target);
   }
 
-  /** On an address for figures alone (etcd: --listen-metrics-urls). */
-  handleFigures(request: IncomingMessage, response: ServerResponse): void {
+  /** Handles a request on a metrics-only URL (--listen-metrics-urls). */
+  handleMetrics(request: IncomingMessage, response: ServerResponse): void {
     response.on('error', () => undefined);
     const { host, metrics } = this.parts;
     const path = targetOf(request.url ?? '/')?.path;
@@ -91,22 +91,22 @@ export class HttpFace {
 
   private version(response: ServerResponse): void {
     const cluster = this.parts.host.state?.membership.version ?? 'not_decided';
-    answerJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster: cluster }));
+    sendJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster: cluster }));
   }
 }
 
-/** What a request line asks for. */
-interface Target {
-  /** Decoded, and clean: no `..` is left in it, however it was written. */
+/** The parsed target of a request line. */
+interface RequestTarget {
+  /** The path, percent-decoded and normalized. It never contains a `..` segment. */
   readonly path: ByteString;
-  /** With its question mark; empty if there is none. */
+  /** The query string including `?`, or empty. */
   readonly query: string;
-  /** The client has written it so. Else it is sent to the clean one, as Go's server does. */
+  /** Whether the path was already normalized. If not, the client is redirected, as by Go's server. */
   readonly isClean: boolean;
 }
 
-/** Null: it has an escape that is none. */
-function targetOf(url: string): Target | null {
+/** Returns null if the path has an invalid percent escape. */
+function targetOf(url: string): RequestTarget | null {
   const [, written = '', query = ''] = /^(?:https?:\/\/[^/?]*)?([^?]*)(.*)$/is.exec(url) ?? [];
   const decoded = percentDecoded(written);
   if (decoded === null) return null;
@@ -115,7 +115,7 @@ function targetOf(url: string): Target | null {
   return { path, query, isClean: path === decoded };
 }
 
-const htmlSigns: Readonly<Record<string, string>> = {
+const htmlEscapes: Readonly<Record<string, string>> = {
   '"': '&#34;',
   '<': '&lt;',
   '>': '&gt;',
@@ -123,14 +123,14 @@ const htmlSigns: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-function redirect({ method }: IncomingMessage, response: ServerResponse, { path, query }: Target): void {
+function redirect({ method }: IncomingMessage, response: ServerResponse, { path, query }: RequestTarget): void {
   const place = path.replace(
     /[^\w$&+,/:;=@.~-]/g,
     (byte) => `%${hexDigits(byte.charCodeAt(0), 2).toUpperCase()}`,
   );
   response.setHeader('Location', place + query);
-  const shown = (place + query).replace(/["<>&']/g, (sign) => htmlSigns[sign] ?? '');
-  const page = method === 'GET' ? `<a href="${shown}">Moved Permanently</a>.\n\n` : '';
+  const headerValue = (place + query).replace(/["<>&']/g, (sign) => htmlEscapes[sign] ?? '');
+  const page = method === 'GET' ? `<a href="${headerValue}">Moved Permanently</a>.\n\n` : '';
   if (page !== '') response.setHeader('Content-Type', 'text/html; charset=utf-8');
   response.writeHead(301, { 'Content-Length': page.length });
   response.end(page);
@@ -139,21 +139,26 @@ function redirect({ method }: IncomingMessage, response: ServerResponse, { path,
 const methodsAllowed = 'POST, GET, OPTIONS, PUT, DELETE';
 
 /**
- * Which web pages may ask this member. A browser lets a page of any site send a POST to any address, a member on this machine included, and
- * names the page in the header Origin; programs that are no browsers send none. A name that the page's owner can point at this machine later
- * (DNS rebinding) changes nothing: the origin stays the page's.
+ * Enforces the CORS and Host allowlists.
+ *
+ * A browser lets any web page POST to any address, including a member on localhost, and identifies the page
+ * in the Origin header. Other clients send no Origin. DNS rebinding does not bypass the check, because the
+ * Origin is still the page's.
  */
-export class Origins {
+export class OriginPolicy {
   private readonly allowed: ReadonlySet<string>;
   private readonly hosts: ReadonlySet<string>;
 
-  /** `cors`: origins as etcd's flag has them, or `*`; `hosts`: what a plain request may call this member, or `*`. */
+  /**
+   * `cors` lists the allowed origins (--cors) and `hosts` the allowed Host names for plain HTTP. `*` allows
+   * all.
+   */
   constructor(cors: readonly string[], hosts: readonly string[]) {
     this.allowed = new Set(cors.map(originOf));
     this.hosts = new Set(hosts);
   }
 
-  /** False: it is answered. */
+  /** Returns true if the request may proceed. Otherwise this method has already sent the response. */
   admits(request: IncomingMessage, response: ServerResponse): boolean {
     const { origin, host = '' } = request.headers;
     const name = hostNameOf(host);
@@ -161,68 +166,74 @@ export class Origins {
       refuseHost(response, name);
       return false;
     }
-    const shown = this.allowed.has('*') ? '*' : this.allowed.has(originOf(origin ?? '')) ? origin : undefined;
-    if (shown !== undefined) {
+    const headerValue = this.allowed.has('*') ? '*' : this.allowed.has(originOf(origin ?? '')) ? origin : undefined;
+    if (headerValue !== undefined) {
       response.setHeader('Access-Control-Allow-Headers', 'accept, content-type, authorization');
       response.setHeader('Access-Control-Allow-Methods', methodsAllowed);
-      response.setHeader('Access-Control-Allow-Origin', shown);
+      response.setHeader('Access-Control-Allow-Origin', headerValue);
     }
     if (request.method === 'OPTIONS') response.end();
-    else if (origin === undefined || shown !== undefined) return true;
+    else if (origin === undefined || headerValue !== undefined) return true;
     else
-      answerText(
+      sendText(
         response,
         403,
-        `a web page of ${JSON.stringify(origin)} may not ask this member: see --cors\n`,
+        `origin ${JSON.stringify(origin)} is not allowed: see --cors\n`,
       );
     return false;
   }
 }
 
-/** Browsers leave out a scheme's own port, etcd's flag asks for it. */
+/** Strips the scheme's default port. Browsers omit it, but --cors requires it. */
 function originOf(text: string): string {
   return text.replace(/^(http:.*):80$|^(https:.*):443$/, '$1$2');
 }
 
-/** Without the port, and the brackets of IPv6. */
+/** Strips the port and IPv6 brackets from a Host header. */
 function hostNameOf(host: string): string {
   return host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1');
 }
 
-/** Misdirected Request, as etcd answers it. */
+/** Responds with 421 Misdirected Request, as etcd does. */
 function refuseHost(response: ServerResponse, name: string): void {
   response.setHeader('X-Content-Type-Options', 'nosniff');
-  const remedy = 'call it by a name of --host-whitelist, add this one there, or use TLS';
-  answerText(response, 421, `this member does not go by the name ${JSON.stringify(name)}: ${remedy}\n`);
+  const remedy = 'use a name from --host-whitelist, add this name to it, or use TLS';
+  sendText(response, 421, `host name ${JSON.stringify(name)} is not allowed: ${remedy}\n`);
 }
 
-/** What tells that this member can serve: no alarm, a leader, and a linearizable read that succeeds (etcd: checkHealth). */
+/**
+ * Serves /health. A healthy member has no alarms, has a leader and can serve a linearizable read (etcd:
+ * checkHealth).
+ */
 async function health(host: ServedMember, request: IncomingMessage, response: ServerResponse): Promise<void> {
   if (request.method !== 'GET') {
     response.setHeader('Allow', 'GET');
-    answerText(response, 405, 'Method Not Allowed\n');
+    sendText(response, 405, 'Method Not Allowed\n');
     return;
   }
   const isHealthy = await isServing(host);
-  (isHealthy ? host.figures.healthy : host.figures.unhealthy).inc();
-  answerText(response, isHealthy ? 200 : 503, `{"health":"${isHealthy}"}`);
+  (isHealthy ? host.metrics.healthy : host.metrics.unhealthy).inc();
+  sendText(response, isHealthy ? 200 : 503, `{"health":"${isHealthy}"}`);
 }
 
 async function isServing(host: ServedMember): Promise<boolean> {
   const { state, member } = host;
   if (state === null || state.alarms.list('NONE').length > 0 || member.leader === noNode) return false;
-  const answer = await host.request({ kind: 'range', range: { key: fromText('health') } }, undefined);
-  // A read that auth refuses has come to the store, too.
-  return answer.kind !== 'error' || answer.message === errors.userEmpty.message;
+  const result = await host.request({ kind: 'range', range: { key: fromText('health') } }, undefined);
+  // A read that is rejected for lack of credentials still reached the store.
+  return result.kind !== 'error' || result.message === errors.userEmpty.message;
 }
 
-/** Paths of the gateway in their present form: 3.4 takes the earlier prefix as well. */
-function presentPath(path: string): string | null {
+/**
+ * Maps the /v3beta/ prefix, which etcd 3.4 still accepts, to /v3/. Returns null for paths outside the
+ * gateway.
+ */
+function canonicalGatewayPath(path: string): string | null {
   if (path.startsWith('/v3/')) return path;
   return path.startsWith('/v3beta/') ? path.replace('/v3beta/', '/v3/') : null;
 }
 
-/** gRPC's services as JSON over HTTP/1 (etcd's grpc-gateway). */
+/** Serves the gRPC services as JSON over HTTP/1 (etcd's grpc-gateway). */
 export class Gateway {
   private readonly host: ServedMember;
   private readonly credentials: Credentials;
@@ -234,9 +245,9 @@ export class Gateway {
     this.locks = locks;
   }
 
-  /** False: not one of its paths. */
+  /** Returns false if `path` is not a gateway path. */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
-    const present = presentPath(path);
+    const present = canonicalGatewayPath(path);
     if (present === null) return false;
     void this.serve(request, response, present);
     return true;
@@ -245,11 +256,11 @@ export class Gateway {
   private async serve(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     const route = routeOf(path);
     if (route === null && !this.locks.has(path)) {
-      answerText(response, 404, 'Not Found\n');
+      sendText(response, 404, 'Not Found\n');
       return;
     }
     if (request.method !== 'POST') {
-      answerText(response, 405, 'Method Not Allowed\n');
+      sendText(response, 405, 'Method Not Allowed\n');
       return;
     }
     const bytes = await readBody(request, response);
@@ -274,19 +285,19 @@ export class Gateway {
     token: ByteString | undefined,
     response: ServerResponse,
   ): void {
-    this.host.call(requestFromJson(kind, body), token, (answer: ClientResponse) => {
-      if (answer.kind === 'error') {
-        if (kind === 'lease_keep_alive') answerJson(response, httpStatusOf(answer.code), streamError(answer));
-        else refuse(response, answer);
+    this.host.call(requestFromJson(kind, body), token, (result: ClientResponse) => {
+      if (result.kind === 'error') {
+        if (kind === 'lease_keep_alive') sendJson(response, httpStatusOf(result.code), streamError(result));
+        else refuse(response, result);
         return;
       }
       const { scheduler, unread } = this.host;
       if (kind === 'lease_keep_alive') {
         response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
-        // In gRPC it is a stream, of which the gateway asks one thing.
-        answerJson(response, 200, streamLine(responseToJson(answer)));
-      } else if (unread.admit(response.req.socket, answer, (release) => whenClosed(response, release)))
-        sendMessage(scheduler, response, rpcOf(kind).response, bodyOf(answer));
+        // LeaseKeepAlive is a stream in gRPC, so its single response uses the stream format.
+        sendJson(response, 200, streamLine(responseToJson(result)));
+      } else if (unread.admit(response.req.socket, result, (release) => whenClosed(response, release)))
+        sendMessage(scheduler, response, rpcOf(kind).response, bodyOf(result));
       else refuse(response, errors.tooManyRequests);
     });
   }
@@ -297,10 +308,10 @@ export class Gateway {
     let isOpen = true;
     const watch = this.host.openWatch(
       {
-        onAnswer(answer) {
+        onResponse(result) {
           if (!isOpen) return;
           beginStream(response);
-          writer.write(answer, streamLineChunks(watchRpc.response, answer), () => {
+          writer.write(result, streamLineChunks(watchRpc.response, result), () => {
             if (isOpen) watch.taken(1);
           });
         },
@@ -327,7 +338,7 @@ export class Gateway {
       writer.write(piece, streamLineChunks(snapshotRpc.response, piece), sent);
     };
     try {
-      await sendSnapshot(snapshotPieces(this.host, token), write, gone);
+      await sendSnapshot(snapshotChunks(this.host, token), write, gone);
       writer.end();
     } catch (failure) {
       const error = snapshotError(failure);

@@ -1,11 +1,11 @@
 /**
- * Where clients are served: gRPC and HTTP/1 on the same addresses. The first bytes of a connection tell which it speaks, and an HTTP/2
- * connection is held back until its first request is there and has been mended.
+ * Serves gRPC and HTTP/1 on the same client URLs. The first bytes of a connection select the protocol. An
+ * HTTP/2 connection is buffered until its first request arrives, so that its `:authority` can be patched.
  *
- * Why mended: Go's client names a server that it was given as a URL by that URL: `:authority` is then "http://127.0.0.1:2379", in which the slash
- * is not allowed (RFC 9113, section 8.3.1). etcd takes it; Node refuses the stream. So the slashes of the first request's authority are made
- * dashes, in place: in HPACK's Huffman code both have six bits, so nothing else moves, and later requests refer to the entry that the first one
- * made in the table.
+ * When Go's client is given a URL, it sends the whole URL as `:authority`, such as "http://127.0.0.1:2379".
+ * Slashes are illegal there (RFC 9113, section 8.3.1). etcd accepts them, but Node rejects the stream, so we
+ * replace them with dashes in place. Both characters have 6-bit HPACK Huffman codes, so no other bits move.
+ * Later requests refer to the dynamic table entry that the first request created.
  */
 import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server as HttpServer } from 'node:http';
@@ -23,43 +23,46 @@ import {
   prefaceBytes,
   withPriority,
 } from '../security/frame_gate.ts';
-import { Strangers } from '../security/strangers.ts';
+import { ConnectionFaultIsolator } from '../security/fault_isolation.ts';
 import type { GrpcServer } from './grpc_server.ts';
-import type { HttpFace } from './http.ts';
+import type { HttpRouter } from './http.ts';
 
-/** Open calls have this long to end when the member stops. */
+/** The grace period for open calls when the member stops. */
 const closeWithinMs = 1000;
 
-export class ClientFace {
+export class ClientServer {
   private readonly http: HttpServer;
-  private readonly figures: HttpServer;
+  private readonly metrics: HttpServer;
   private readonly grpc: GrpcServer;
   private readonly listeners: Listener[] = [];
   private readonly tls: TlsOptions | null;
-  private readonly strangers: Strangers;
+  private readonly faultIsolator: ConnectionFaultIsolator;
 
-  constructor(grpc: GrpcServer, http: HttpFace, tls: TlsOptions | null, log: Log) {
+  constructor(grpc: GrpcServer, http: HttpRouter, tls: TlsOptions | null, log: Log) {
     this.grpc = grpc;
     this.tls = tls;
-    this.strangers = new Strangers(log);
+    this.faultIsolator = new ConnectionFaultIsolator(log);
     this.http = newHttpServer((request, response) => http.handle(request, response));
-    this.figures = newHttpServer((request, response) => http.handleFigures(request, response));
+    this.metrics = newHttpServer((request, response) => http.handleMetrics(request, response));
   }
 
-  /** `figures`: addresses that only tell how the member does. Throws ConfigError if an address can't be had; none is held then. */
-  async listen(urls: readonly ListenUrl[], figures: readonly ListenUrl[]): Promise<void> {
+  /**
+   * Listens on the client URLs and the metrics-only URLs. If any bind fails, closes all listeners and throws
+   * ConfigError.
+   */
+  async listen(urls: readonly ListenUrl[], metrics: readonly ListenUrl[]): Promise<void> {
     const http1 = (server: HttpServer) => (connection: Socket) => void server.emit('connection', connection);
     const http2 = (connection: Socket): void => this.grpc.accept(connection);
     const all = { http1: http1(this.http), http2 };
-    const few = { http1: http1(this.figures), http2: (connection: Socket) => void connection.destroy() };
-    const share = sharedRoom(connectionsMax());
+    const metricsOnly = { http1: http1(this.metrics), http2: (connection: Socket) => void connection.destroy() };
+    const share = createConnectionLimiter(connectionsMax());
     try {
-      for (const [url, takers] of [
+      for (const [url, handlers] of [
         ...urls.map((each) => [each, all] as const),
-        ...figures.map((each) => [each, few] as const),
+        ...metrics.map((each) => [each, metricsOnly] as const),
       ]) {
-        const listener = new Listener(takers, url.isSecure ? this.tls : null);
-        this.strangers.guard(listener.server);
+        const listener = new Listener(handlers, url.isSecure ? this.tls : null);
+        this.faultIsolator.guard(listener.server);
         share(listener.server);
         this.listeners.push(listener);
         await listener.listen(url);
@@ -70,33 +73,36 @@ export class ClientFace {
     }
   }
 
-  /** Refuses new connections and calls, and ends the rest soon. */
+  /** Stops accepting connections and calls. Destroys the connections that are still open after `withinMs`. */
   async close(withinMs: number = closeWithinMs): Promise<void> {
     this.grpc.drain();
-    for (const server of [this.http, this.figures]) server.closeIdleConnections();
+    for (const server of [this.http, this.metrics]) server.closeIdleConnections();
     await Promise.all(this.listeners.splice(0).map((listener) => listener.close(withinMs)));
     this.grpc.destroy();
-    for (const server of [this.http, this.figures]) server.closeAllConnections();
+    for (const server of [this.http, this.metrics]) server.closeAllConnections();
   }
 }
 
-/** For connections that are handed over: it listens to no address itself. */
+/** Creates an HTTP server that only receives connections from a `Listener` and binds no address itself. */
 function newHttpServer(handle: RequestListener): HttpServer {
   const server = createServer(handle);
-  // It looks for slow senders only if it thinks that it listens.
+  // Node enforces its header and request timeouts only after the 'listening' event.
   server.emit('listening');
   server.on('clientError', (_error, socket) => {
-    // Whatever this is, it is no HTTP.
+    // The client sent invalid HTTP.
     if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n400 Bad Request');
   });
   return server;
 }
 
-/** For servers that take so many connections together: the next one is closed, whichever it comes to. */
-export function sharedRoom(connections: number): (server: NetServer) => void {
+/**
+ * Returns a function that puts servers under one shared connection limit. Connections over the limit are
+ * closed.
+ */
+export function createConnectionLimiter(connections: number): (server: NetServer) => void {
   let left = connections;
   const take = (socket: Socket): void => {
-    // Not before the server's own listeners have seen it.
+    // Destroy the socket only after the server's own listeners have seen it.
     if (left === 0) process.nextTick(() => socket.destroy());
     else {
       left--;
@@ -106,7 +112,7 @@ export function sharedRoom(connections: number): (server: NetServer) => void {
   return (server) => void server.prependListener('connection', take);
 }
 
-/** More would leave the member without a file for its log. */
+/** Returns a client connection limit that leaves enough file descriptors for the WAL and for peers. */
 function connectionsMax(): number {
   const files = Number(/^Max open files\s+(\d+)/m.exec(readLimits())?.[1] ?? Infinity);
   return Math.max(1, files - filesReserved - peerConnectionsMax);
@@ -120,17 +126,17 @@ function readLimits(): string {
   }
 }
 
-/** What every HTTP/2 connection begins with (RFC 9113, section 3.4); no HTTP/1 request does. */
+/** The start of every HTTP/2 connection (RFC 9113, section 3.4). No HTTP/1 request starts this way. */
 const preface = 'PRI * HTTP/2.0';
-/** A connection that says nothing for so long is closed. */
-const silenceMsMax = 30_000;
+/** A new connection that stays idle for this long is closed. */
+const idleMsMax = 30_000;
 
-interface Takers {
+interface ProtocolHandlers {
   readonly http1: (connection: Socket) => void;
   readonly http2: (connection: Socket) => void;
 }
 
-/** Resolves when the server has the address. Rejects with ConfigError, such as for one in use. */
+/** Resolves once the server is listening. Rejects with ConfigError, for example if the address is in use. */
 export function listenAt(server: NetServer, { host, port, text }: ListenUrl): Promise<void> {
   return new Promise((resolve, reject) => {
     const onError = (error: NodeJS.ErrnoException): void => {
@@ -140,28 +146,28 @@ export function listenAt(server: NetServer, { host, port, text }: ListenUrl): Pr
     server.once('error', onError);
     server.listen({ port, ...(host === '' ? {} : { host }) }, () => {
       server.off('error', onError);
-      // Out of descriptors, or a connection that is gone before it is taken: the next may be served.
+      // Accept errors (no descriptors left, connection already reset) are transient, so keep listening.
       server.on('error', () => undefined);
       resolve();
     });
   });
 }
 
-/** One address on which gRPC and HTTP/1 are served alike: the first bytes tell which. */
+/** Serves gRPC and HTTP/1 on one address. The first bytes of a connection select the protocol. */
 class Listener {
   readonly server: NetServer;
-  private readonly takers: Takers;
+  private readonly handlers: ProtocolHandlers;
   private readonly connections = new Set<Socket>();
 
-  /** `tls`: null for plain connections. */
-  constructor(takers: Takers, tls: TlsOptions | null) {
-    this.takers = takers;
+  /** `tls` is null for plaintext connections. */
+  constructor(handlers: ProtocolHandlers, tls: TlsOptions | null) {
+    this.handlers = handlers;
     if (tls === null) this.server = createTcpServer((socket) => this.accept(socket));
     else {
-      // Clients of gRPC offer h2 alone; who can speak both, as curl, is answered like everybody who asks for pages.
+      // gRPC clients offer only h2. Clients that offer both protocols, such as curl, get HTTP/1.1.
       const options = { ...tls, ALPNProtocols: ['http/1.1', 'h2'] };
       this.server = createTlsServer(options, (socket) => this.acceptSecure(socket));
-      // A failed handshake is the client's affair.
+      // A failed handshake affects only that client.
       this.server.on('tlsClientError', (_error, socket: TLSSocket) => socket.destroy());
     }
   }
@@ -170,29 +176,29 @@ class Listener {
     return listenAt(this.server, url);
   }
 
-  private remember(socket: Socket): void {
+  private track(socket: Socket): void {
     this.connections.add(socket);
     socket.on('close', () => this.connections.delete(socket));
     socket.on('error', () => socket.destroy());
   }
 
   private acceptSecure(socket: TLSSocket): void {
-    // Without ALPN it may still speak either.
+    // Without ALPN, the client may use either protocol.
     if (socket.alpnProtocol !== 'h2') {
       this.accept(socket);
       return;
     }
-    this.remember(socket);
-    awaitFirstRequest(socket, this.takers.http2);
+    this.track(socket);
+    awaitFirstRequest(socket, this.handlers.http2);
   }
 
   private accept(socket: Socket): void {
-    this.remember(socket);
+    this.track(socket);
     socket.setNoDelay(true);
     const giveUp = (): void => void socket.destroy();
-    socket.setTimeout(silenceMsMax, giveUp);
+    socket.setTimeout(idleMsMax, giveUp);
     let held: Buffer = Buffer.alloc(0);
-    const look = (): void => {
+    const onReadable = (): void => {
       for (
         let bytes = socket.read() as Buffer | null;
         bytes !== null;
@@ -201,19 +207,20 @@ class Listener {
         held = Buffer.concat([held, bytes]);
       }
       const start = held.toString('latin1', 0, preface.length);
-      // Too few bytes to tell: the rest is on its way. They are kept here, for what is put back would be read again at once.
+      // Wait for enough bytes to detect the protocol. Hold them here, because `unshift` would re-trigger
+      // 'readable' at once.
       if (start.length < preface.length && preface.startsWith(start)) return;
-      socket.off('readable', look);
+      socket.off('readable', onReadable);
       socket.setTimeout(0);
       socket.off('timeout', giveUp);
       socket.unshift(held);
-      if (start === preface) awaitFirstRequest(socket, this.takers.http2);
-      else this.takers.http1(socket);
+      if (start === preface) awaitFirstRequest(socket, this.handlers.http2);
+      else this.handlers.http1(socket);
     };
-    socket.on('readable', look);
+    socket.on('readable', onReadable);
   }
 
-  /** No new connections; those that are there end within the time. */
+  /** Stops accepting connections. Destroys the connections that are still open after `graceMs`. */
   close(graceMs: number): Promise<void> {
     return new Promise((resolve) => {
       const killer = setTimeout(() => {
@@ -228,12 +235,12 @@ class Listener {
 }
 
 /**
- * More than any client says before it has acknowledged the settings, among it 64 KiB of its first request: without a look at the server's it may
- * send as much. What is longer is as it is.
+ * More than any client sends before it acknowledges SETTINGS, including up to 64 KiB of its first request. At
+ * this size the connection is handed over without further waiting.
  */
 const heldBytesMax = 128 * 1024;
 
-/** SETTINGS with nothing in it. */
+/** An empty SETTINGS frame. */
 const ownSettings = Buffer.from([0, 0, 0, FrameType.settings, 0, 0, 0, 0, 0]);
 
 interface Frame {
@@ -244,20 +251,23 @@ interface Frame {
 }
 
 /**
- * Holds an HTTP/2 connection until its first request is there and has been mended (`mendAuthority`), then passes it on. A client does not ask
- * before it has seen the server's settings: empty ones are sent here, and that they were acknowledged is kept from who takes over.
+ * Buffers an HTTP/2 connection until its first request has arrived, patches it (`patchAuthority`) and passes
+ * the socket to `take`.
+ *
+ * Clients wait for the server's SETTINGS before they send a request. This function therefore sends an empty
+ * SETTINGS frame and removes its acknowledgement from the data it passes on.
  */
 function awaitFirstRequest(socket: Socket, take: (socket: Socket) => void): void {
   let held: Buffer = Buffer.alloc(0);
   const release = (frames: readonly Frame[]): void => {
-    socket.off('readable', look);
+    socket.off('readable', onReadable);
     const own = frames.find(({ type, flags }) => type === FrameType.settings && (flags & acknowledged) !== 0);
     const rest =
       own === undefined ? held : Buffer.concat([held.subarray(0, own.start), held.subarray(own.end)]);
     if (rest.length > 0) socket.unshift(rest);
     take(socket);
   };
-  const look = (): void => {
+  const onReadable = (): void => {
     for (let bytes = socket.read() as Buffer | null; bytes !== null; bytes = socket.read() as Buffer | null) {
       held = held.length === 0 ? bytes : Buffer.concat([held, bytes]);
     }
@@ -268,19 +278,19 @@ function awaitFirstRequest(socket: Socket, take: (socket: Socket) => void): void
     const request = frames.find(({ type }) => type === FrameType.headers);
     const isOther = frames.some(({ type }) => !isOpening(type));
     if (held.length < heldBytesMax && (!isAcknowledged || (request === undefined && !isOther))) return;
-    if (request !== undefined) mendAuthority(held.subarray(request.start, request.end));
+    if (request !== undefined) patchAuthority(held.subarray(request.start, request.end));
     release(frames);
   };
-  socket.on('readable', look);
+  socket.on('readable', onReadable);
   socket.write(ownSettings);
-  look();
+  onReadable();
 }
 
 function isOpening(type: number): boolean {
   return type === FrameType.headers || type === FrameType.settings || type === FrameType.windowUpdate;
 }
 
-/** The whole frames after the preface. */
+/** Returns the complete frames after the preface. */
 function framesIn(bytes: Buffer): readonly Frame[] {
   const frames: Frame[] = [];
   for (let start = prefaceBytes; start + frameHeaderBytes <= bytes.length;) {
@@ -292,13 +302,13 @@ function framesIn(bytes: Buffer): readonly Frame[] {
   return frames;
 }
 
-/** Makes the slashes in the authority of a HEADERS frame dashes. Does nothing to what it does not understand. */
-export function mendAuthority(frame: Uint8Array): void {
+/** Replaces slashes with dashes in the `:authority` of a HEADERS frame. Leaves malformed input unchanged. */
+export function patchAuthority(frame: Uint8Array): void {
   const flags = frame[4] ?? 0;
   const start = frameHeaderBytes + ((flags & padded) === 0 ? 0 : 1) + ((flags & withPriority) === 0 ? 0 : 5);
   const end = frame.length - ((flags & padded) === 0 ? 0 : (frame[frameHeaderBytes] ?? 0));
   const cursor = { at: start, end, bytes: frame };
-  while (cursor.at < cursor.end) if (!mendField(cursor)) return;
+  while (cursor.at < cursor.end) if (!patchField(cursor)) return;
 }
 
 interface Cursor {
@@ -307,24 +317,24 @@ interface Cursor {
   at: number;
 }
 
-/** Number of `:authority` in HPACK's static table. */
+/** The index of `:authority` in HPACK's static table. */
 const authorityIndex = 1;
 
-/** One representation (RFC 7541, section 6). False: it is broken. */
-function mendField(cursor: Cursor): boolean {
+/** Processes one header field representation (RFC 7541, section 6). Returns false if it is malformed. */
+function patchField(cursor: Cursor): boolean {
   const first = cursor.bytes[cursor.at] ?? 0;
-  // An indexed field, or a new size of the table.
+  // An indexed field, or a dynamic table size update.
   if (first >= 0x80) return readInteger(cursor, 7) >= 0;
   if (first >= 0x20 && first < 0x40) return readInteger(cursor, 5) >= 0;
   const name = readInteger(cursor, first >= 0x40 ? 6 : 4);
-  if (name < 0 || (name === 0 && !skipText(cursor))) return false;
+  if (name < 0 || (name === 0 && !skipString(cursor))) return false;
   const at = cursor.at;
-  if (!skipText(cursor)) return false;
-  if (name === authorityIndex) mendText({ ...cursor, at, end: cursor.at });
+  if (!skipString(cursor)) return false;
+  if (name === authorityIndex) patchString({ ...cursor, at, end: cursor.at });
   return true;
 }
 
-/** RFC 7541, section 5.1; -1: it does not end, or is absurdly large. */
+/** Reads an HPACK integer (RFC 7541, section 5.1). Returns -1 if it is truncated or too large. */
 function readInteger(cursor: Cursor, bits: number): number {
   const mask = 2 ** bits - 1;
   const { bytes, end } = cursor;
@@ -340,7 +350,7 @@ function readInteger(cursor: Cursor, bits: number): number {
   return -1;
 }
 
-function skipText(cursor: Cursor): boolean {
+function skipString(cursor: Cursor): boolean {
   const length = readInteger(cursor, 7);
   if (length < 0 || cursor.at + length > cursor.end) return false;
   cursor.at += length;
@@ -350,10 +360,10 @@ function skipText(cursor: Cursor): boolean {
 const slash = 0x2f;
 const dash = 0x2d;
 
-function mendText(cursor: Cursor): void {
+function patchString(cursor: Cursor): void {
   const isCoded = ((cursor.bytes[cursor.at] ?? 0) & 0x80) !== 0;
   readInteger(cursor, 7);
-  if (isCoded) mendCoded(cursor);
+  if (isCoded) patchHuffmanString(cursor);
   else {
     for (let at = cursor.at; at < cursor.end; at++) {
       if (cursor.bytes[at] === slash) cursor.bytes[at] = dash;
@@ -365,8 +375,8 @@ const slashCode = 0b011000;
 const dashCode = 0b010110;
 
 /**
- * HPACK's code is canonical: of a length, codes count up from the first, so the length of a code follows from its leading bits. These are the
- * lowest codes that are longer than 5, 6, 7 and 8 bits, at 8 bits; authorities have no longer ones.
+ * HPACK's Huffman code is canonical, so a code's leading bits determine its length. Each bound is the lowest
+ * 8-bit prefix of a code longer than `bits`. Authorities contain no codes longer than 8 bits.
  */
 const lengthBounds = [
   { below: 0b01010_000, bits: 5 },
@@ -375,12 +385,12 @@ const lengthBounds = [
   { below: 0b11111110, bits: 8 },
 ] as const;
 
-function mendCoded({ bytes, at: start, end }: Cursor): void {
+function patchHuffmanString({ bytes, at: start, end }: Cursor): void {
   const bitAt = (position: number): number => ((bytes[position >> 3] as number) >> (7 - (position & 7))) & 1;
   const read = (position: number, count: number): number => {
     let value = 0;
     for (let i = 0; i < count; i++) {
-      // Behind the end it is padded with ones.
+      // Bits past the end read as ones, like HPACK padding.
       value = value * 2 + (position + i < end * 8 ? bitAt(position + i) : 1);
     }
     return value;
@@ -388,7 +398,7 @@ function mendCoded({ bytes, at: start, end }: Cursor): void {
   for (let position = start * 8; position < end * 8;) {
     const ahead = read(position, 8);
     const bits = lengthBounds.find(({ below }) => ahead < below)?.bits;
-    // A longer code, or the padding.
+    // Stop at a code longer than 8 bits, or at the padding.
     if (bits === undefined || position + bits > end * 8) return;
     if (bits === 6 && read(position, 6) === slashCode) write(bytes, position, dashCode, 6);
     position += bits;

@@ -1,9 +1,8 @@
 /**
- * etcd's services v3lockpb.Lock and v3electionpb.Election: locks and elections for clients without a library. The member does what a client
- * would do (core/client/recipes/lock.ts explains the line of keys), with the same keys, so that all of them stand in one line. What differs are
- * the answers, which are etcd's.
+ * etcd's v3lockpb.Lock and v3electionpb.Election services, for clients that have no recipe library.
  *
- * First the messages, then what each method does, then the methods over gRPC and as JSON.
+ * The member runs the client recipe itself (core/client/recipes/lock.ts explains the queue of keys). It uses
+ * the same keys, so both kinds of client share one queue. Responses and errors match etcd's.
  */
 import type { ServerResponse } from 'node:http';
 import { errors, grpcCodes } from '../../api/errors.ts';
@@ -27,13 +26,13 @@ const headerField = message(1, responseHeader);
 
 export interface LockRequest {
   readonly name: ByteString;
-  /** 0: the member grants one, which nobody renews. */
+  /** If 0, the member grants a lease that is never renewed. */
   readonly lease: LeaseId;
 }
 
 export interface LockResponse {
   readonly header: ResponseHeader;
-  /** The owner's key: there as long as the lock is held. */
+  /** The owner's key, which exists while the lock is held. */
   readonly key: ByteString;
 }
 
@@ -45,7 +44,7 @@ export interface HeaderResponse {
   readonly header: ResponseHeader;
 }
 
-/** Names one term of one leader. */
+/** Identifies one leader's term of office. */
 export interface LeaderKey {
   readonly name: ByteString;
   readonly key: ByteString;
@@ -134,14 +133,14 @@ export const resignResponse = schemaOf<HeaderResponse>('v3electionpb.ResignRespo
 
 const noValue = '' as ByteString;
 
-/** Waits for the lock; its key is the owner's as long as the lease lives. */
+/** Waits for the lock. The caller holds it until the returned key is deleted or the lease expires. */
 export async function lock(client: SessionClient, { name, lease }: LockRequest): Promise<LockResponse> {
-  const place = await joinLine(client, name, lease, noValue);
-  const header = await awaitTurn(client, name, place);
-  // The lease may have ended while its turn came.
-  const own = await pairOf(client, place.key);
-  if (own?.create_revision !== place.createRevision) throw recipeFailure('mutex: session is expired');
-  return { header, key: place.key };
+  const entry = await enqueue(client, name, lease, noValue);
+  const header = await awaitTurn(client, name, entry);
+  // The lease may have expired during the wait.
+  const own = await pairOf(client, entry.key);
+  if (own?.create_revision !== entry.createRevision) throw recipeFailure('mutex: session is expired');
+  return { header, key: entry.key };
 }
 
 export async function unlock(client: SessionClient, { key }: UnlockRequest): Promise<HeaderResponse> {
@@ -153,11 +152,11 @@ export async function campaign(
   client: SessionClient,
   { name, lease, value }: CampaignRequest,
 ): Promise<CampaignResponse> {
-  const place = await joinLine(client, name, lease, value);
-  const leader: LeaderKey = { name, key: place.key, rev: place.createRevision, lease: place.lease };
-  if (place.value !== value) await proclaim(client, { leader, value });
-  await awaitTurn(client, name, place);
-  return { header: place.header, leader };
+  const entry = await enqueue(client, name, lease, value);
+  const leader: LeaderKey = { name, key: entry.key, rev: entry.createRevision, lease: entry.lease };
+  if (entry.value !== value) await proclaim(client, { leader, value });
+  await awaitTurn(client, name, entry);
+  return { header: entry.header, leader };
 }
 
 export async function proclaim(
@@ -176,7 +175,7 @@ export async function proclaim(
 }
 
 export async function leaderOf(client: SessionClient, { name }: LeaderRequest): Promise<LeaderResponse> {
-  const { header, kvs } = await client.call('range', firstInLine(name));
+  const { header, kvs } = await client.call('range', firstInQueue(name));
   const [kv] = kvs;
   if (kv === undefined) throw recipeFailure('election: no leader');
   return { header, kv };
@@ -184,29 +183,29 @@ export async function leaderOf(client: SessionClient, { name }: LeaderRequest): 
 
 export async function resign(client: SessionClient, { leader }: ResignRequest): Promise<HeaderResponse> {
   if (leader === undefined) throw missingLeader();
-  const { header } = await leaveLine(client, leader.key, leader.rev);
+  const { header } = await dequeue(client, leader.key, leader.rev);
   return { header };
 }
 
 function missingLeader(): Error {
-  // etcd's member ends of it.
+  // etcd's server crashes on such a request.
   return recipeFailure('"leader" field must be provided');
 }
 
-function firstInLine(name: ByteString) {
+function firstInQueue(name: ByteString) {
   const prefix = `${name}/` as ByteString;
   return { ...prefixRange(prefix), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 } as const;
 }
 
-/** Tells each leader and what it proclaims, until the client is gone. */
+/** Streams each leader and every value it proclaims, until the client disconnects. */
 export async function observe(
   client: SessionClient,
   { name }: LeaderRequest,
   output: Pick<Call<LeaderRequest, LeaderResponse>, 'send' | 'afterQueued'>,
 ): Promise<void> {
   const prefix = `${name}/` as ByteString;
-  for (let from = 0; !client.isOver;) {
-    const { header, kvs } = await client.call('range', firstInLine(name));
+  for (let from = 0; !client.isAborted;) {
+    const { header, kvs } = await client.call('range', firstInQueue(name));
     let leader: KeyValue | undefined = kvs[0];
     from = Math.max(from, header.revision + 1);
     if (leader === undefined) {
@@ -218,11 +217,11 @@ export async function observe(
     output.send({ header, kv: leader });
     await client.watch(
       { key: leader.key, start_revision: from },
-      (answer) => {
-        for (const { type, kv } of answer.events) {
+      (result) => {
+        for (const { type, kv } of result.events) {
           if (type === 'DELETE') return true;
           leader = kv;
-          output.send({ header: answer.header, kv });
+          output.send({ header: result.header, kv });
         }
         return false;
       },
@@ -233,31 +232,31 @@ export async function observe(
   throw recipeFailure(errors.watchCanceled.message);
 }
 
-/** Seconds to live of a lease that is granted because the client gave none (etcd: defaultSessionTTL). */
+/** The TTL of the lease granted when the request has none (etcd: defaultSessionTTL). */
 const leaseSeconds = 60;
 
-/** A place in the line under a prefix: the lowest create revision is first. */
-interface Place {
+/** A waiter's key under the lock's prefix. The key with the lowest create revision is first in the queue. */
+interface QueueEntry {
   readonly key: ByteString;
   readonly createRevision: number;
   readonly lease: LeaseId;
   readonly value: ByteString;
-  /** Of the answer that told it. */
+  /** The header of the response that created or found the key. */
   readonly header: ResponseHeader;
 }
 
-/** An error of the recipe, which gRPC gives no code. */
+/** Creates a recipe error, which has the gRPC code UNKNOWN. */
 function recipeFailure(text: string): RequestFailure {
   return new RequestFailure({ kind: 'error', code: grpcCodes.UNKNOWN, message: text });
 }
 
-/** Joins the line, or finds the place that the lease has in it. */
-async function joinLine(
+/** Adds a key for the lease to the queue, or returns the lease's existing entry. */
+async function enqueue(
   client: SessionClient,
   name: ByteString,
   given: LeaseId,
   value: ByteString,
-): Promise<Place> {
+): Promise<QueueEntry> {
   const lease = given === 0n ? (await client.call('lease_grant', { TTL: leaseSeconds })).ID : given;
   const key = `${name}/${BigInt.asUintN(64, lease).toString(16)}` as ByteString;
   const { header, succeeded, responses } = await client.call('txn', {
@@ -277,8 +276,8 @@ async function joinLine(
   };
 }
 
-/** Waits until nobody who came before is in the line; gives the place up if that fails. */
-async function awaitTurn(client: SessionClient, name: ByteString, place: Place): Promise<ResponseHeader> {
+/** Waits until all earlier waiters have left the queue. On failure, removes this waiter's key. */
+async function awaitTurn(client: SessionClient, name: ByteString, entry: QueueEntry): Promise<ResponseHeader> {
   try {
     for (;;) {
       const before = await client.call('range', {
@@ -286,7 +285,7 @@ async function awaitTurn(client: SessionClient, name: ByteString, place: Place):
         sort_order: 'DESCEND',
         sort_target: 'CREATE',
         limit: 1,
-        max_create_revision: place.createRevision - 1,
+        max_create_revision: entry.createRevision - 1,
       });
       const [predecessor] = before.kvs;
       if (predecessor === undefined) return before.header;
@@ -296,18 +295,18 @@ async function awaitTurn(client: SessionClient, name: ByteString, place: Place):
       );
     }
   } catch (failure) {
-    await leaveLine(client, place.key, place.createRevision).catch(() => undefined);
+    await dequeue(client, entry.key, entry.createRevision).catch(() => undefined);
     throw failure;
   }
 }
 
-/** The pair of a place as it is now; null if it is gone. */
+/** Returns the current key-value pair, or null if the key was deleted. */
 async function pairOf(client: SessionClient, key: ByteString): Promise<KeyValue | null> {
   return (await client.call('range', { key })).kvs[0] ?? null;
 }
 
-/** Removes this place and no later one under the same key. */
-async function leaveLine(
+/** Deletes the key only if it still has this create revision. */
+async function dequeue(
   client: SessionClient,
   key: ByteString,
   createRevision: number,
@@ -320,10 +319,10 @@ async function leaveLine(
   return { header, wasThere: succeeded };
 }
 
-/** What it does are requests to the member, each of which needs its own right. */
+/** These methods need no permission of their own. The member authorizes each request that they make. */
 type ServiceRpc<Request, Response> = Omit<Rpc<Request, Response>, 'needs'>;
 
-/** A method of the two services, and what does it. */
+/** A Lock or Election method and its implementation. */
 interface LockRpc extends ServiceRpc<unknown, unknown> {
   readonly run: (client: SessionClient, request: unknown) => Promise<unknown>;
 }
@@ -359,7 +358,7 @@ export const lockRpcs: readonly LockRpc[] = [
   unaryRpc('/v3electionpb.Election/Resign', '/v3/election/resign', resignRequest, resignResponse, resign),
 ];
 
-/** Answered by a stream. */
+/** The only streaming method. */
 export const observeRpc: ServiceRpc<LeaderRequest, LeaderResponse> = {
   grpcPath: '/v3electionpb.Election/Observe',
   httpPaths: ['/v3/election/observe'],
@@ -367,7 +366,7 @@ export const observeRpc: ServiceRpc<LeaderRequest, LeaderResponse> = {
   response: leaderResponse,
 };
 
-/** The services Lock and Election over gRPC. */
+/** Returns the gRPC methods of the Lock and Election services. */
 export function lockMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
   const serve =
     <Request, Response>(
@@ -386,14 +385,14 @@ export function lockMethods(host: ServedMember, credentials: Credentials): reado
     ...lockRpcs.map((rpc) =>
       served(
         methodOf(rpc, 'unary'),
-        serve(async (client, request, call) => call.answer(await rpc.run(client, request))),
+        serve(async (client, request, call) => call.respond(await rpc.run(client, request))),
       ),
     ),
     served(methodOf(observeRpc, 'serverStream'), serve(observe)),
   ];
 }
 
-/** Anything else is a mistake of this program. */
+/** Rethrows anything other than a RequestFailure, since that is a bug in detcd. */
 function asFailure(failure: unknown): RequestFailure {
   if (failure instanceof RequestFailure) return failure;
   throw failure;
@@ -401,7 +400,7 @@ function asFailure(failure: unknown): RequestFailure {
 
 const [observePath] = observeRpc.httpPaths;
 
-/** The services Lock and Election in JSON. */
+/** Serves the Lock and Election services through the JSON gateway. */
 export class LockGateway {
   private readonly host: ServedMember;
 
@@ -413,7 +412,7 @@ export class LockGateway {
     return path === observePath || lockRpcs.some(({ httpPaths }) => httpPaths.includes(path));
   }
 
-  /** Throws JsonError and RequestFailure before anything is answered. */
+  /** Throws JsonError or RequestFailure only before the response has started. */
   async serve(
     path: string,
     body: string,
@@ -428,8 +427,8 @@ export class LockGateway {
       await this.observe(client, body, response);
       return;
     }
-    const answer = await rpc.run(client, messageFromJson(rpc.request, body));
-    sendMessage(this.host.scheduler, response, rpc.response, answer);
+    const result = await rpc.run(client, messageFromJson(rpc.request, body));
+    sendMessage(this.host.scheduler, response, rpc.response, result);
   }
 
   private async observe(client: SessionClient, body: string, response: ServerResponse): Promise<void> {
@@ -442,16 +441,16 @@ export class LockGateway {
         afterQueued: (then) => writer.afterQueued(then),
       });
     } catch (failure) {
-      if (!client.isOver) writer.end(streamError(asFailure(failure).response));
+      if (!client.isAborted) writer.end(streamError(asFailure(failure).response));
     }
   }
 }
 
-/** Asks the member of this process as one of its clients, for a call of a client that may give up. */
+/** Sends requests to the local member on behalf of one client call, which may be cancelled. */
 class SessionClient {
   private readonly host: ServedMember;
   private readonly token: ByteString | undefined;
-  /** Aborted when whoever called is gone. */
+  /** Aborted when the caller disconnects. */
   private readonly signal: AbortSignal;
 
   constructor(host: ServedMember, token: ByteString | undefined, signal: AbortSignal) {
@@ -460,15 +459,15 @@ class SessionClient {
     this.signal = signal;
   }
 
-  get isOver(): boolean {
+  get isAborted(): boolean {
     return this.signal.aborted;
   }
 
   /** Rejects with RequestFailure. */
   async call<Kind extends RequestKind>(kind: Kind, body: RequestBodies[Kind]): Promise<ResponseBodies[Kind]> {
-    const answer = await this.host.request(requestOf(kind, body), this.token);
-    if (answer.kind === 'error') throw new RequestFailure(answer);
-    return (answer as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
+    const result = await this.host.request(requestOf(kind, body), this.token);
+    if (result.kind === 'error') throw new RequestFailure(result);
+    return (result as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
   }
 
   get knowsLeader(): boolean {
@@ -476,12 +475,13 @@ class SessionClient {
   }
 
   /**
-   * The answers of a watch, until `take` returns true. Rejects with RequestFailure when the watch ends before, or whoever called
-   * is gone. `whenReady` applies backpressure: it delays the acknowledgement of each response.
+   * Passes watch responses to `take` until it returns true. Rejects with RequestFailure if the watch ends
+   * first or the caller disconnects. `whenReady` applies backpressure by delaying the acknowledgement of each
+   * response.
    */
   watch(
     create: { readonly key: ByteString; readonly range_end?: ByteString; readonly start_revision: number },
-    take: (answer: WatchResponse) => boolean,
+    take: (result: WatchResponse) => boolean,
     whenReady = (then: () => void): void => then(),
   ): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -499,17 +499,17 @@ class SessionClient {
       };
       const opened = this.host.openWatch(
         {
-          onAnswer: (answer) => {
+          onResponse: (result) => {
             if (!isOpen) return;
-            const isTaken = take(answer);
-            if (!isTaken && !answer.canceled) {
+            const isTaken = take(result);
+            if (!isTaken && !result.canceled) {
               whenReady(() => isOpen && opened.taken(1));
               return;
             }
             leave();
             opened.close();
             if (isTaken) resolve();
-            else fail(answer.cancel_reason === '' ? errors.compacted.message : answer.cancel_reason);
+            else fail(result.cancel_reason === '' ? errors.compacted.message : result.cancel_reason);
           },
           onClosed: (reason) => {
             if (!isOpen) return;

@@ -1,44 +1,44 @@
 /**
- * /metrics: what a member tells of itself, in Prometheus' text form and under etcd's names. What happens often is counted in plain numbers; the rest
- * is looked up when somebody asks.
+ * Serves /metrics in the Prometheus text format, with etcd's metric names. Frequent events are counted in
+ * plain numbers. All other values are read at scrape time.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { noNode } from '../../base/ids.ts';
 import { dbPath, walDirectory } from '../../server/boot.ts';
 import { etcdVersion } from '../../version.ts';
-import { type ServedMember, RequestFigures } from '../host/member_host.ts';
-import { type CallFigures, codeNames, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
-import type { HttpPart } from './reply.ts';
+import { type ServedMember, RequestMetrics } from '../host/member_host.ts';
+import { type CallMetrics, codeNames, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
+import type { HttpHandler } from './reply.ts';
 
-/** Seconds: from one millisecond on, each twice the one before. */
+/** Exponential buckets in seconds, starting at 1 ms. */
 const syncBuckets = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 
-/** etcd's names for what a member tells of itself, in Prometheus' text form. */
-export class MemberMetrics implements HttpPart {
+/** A member's metrics registry and its /metrics handler. */
+export class MemberMetrics implements HttpHandler {
   readonly registry = new Registry();
-  readonly calls: GrpcFigures;
-  readonly requests: RequestFigures;
+  readonly calls: GrpcMetrics;
+  readonly requests: RequestMetrics;
   private readonly walSyncs: Histogram;
   private readonly backendSyncs: Histogram;
   private readonly snapSyncs: Histogram;
   private readonly snapDbSyncs: Histogram;
 
-  /** `isExtensive`: also how long calls take (etcd --metrics). */
+  /** `isExtensive` adds gRPC latency histograms (--metrics=extensive). */
   constructor(isExtensive: boolean) {
     const { registry } = this;
-    this.calls = new GrpcFigures(registry, isExtensive);
-    this.requests = new RequestFigures(registry);
+    this.calls = new GrpcMetrics(registry, isExtensive);
+    this.requests = new RequestMetrics(registry);
     const registers = [registry];
     const syncs = (name: string, help: string): Histogram =>
       new Histogram({ name: `etcd_${name}_duration_seconds`, help, buckets: syncBuckets, registers });
-    this.walSyncs = syncs('disk_wal_fsync', 'How long syncs of the log take.');
+    this.walSyncs = syncs('disk_wal_fsync', 'Latency of WAL syncs.');
     this.backendSyncs = syncs(
       'disk_backend_commit',
-      'How long syncs of the database take; a commit has two.',
+      'Latency of database syncs; each commit has two.',
     );
-    this.snapSyncs = syncs('snap_fsync', "How long syncs of snapshots' files take.");
-    this.snapDbSyncs = syncs('snap_db_fsync', "How long syncs of a leader's database take.");
+    this.snapSyncs = syncs('snap_fsync', 'Latency of snapshot file syncs.');
+    this.snapDbSyncs = syncs('snap_db_fsync', 'Latency of syncing a database received from the leader.');
   }
 
   onSync(path: string, seconds: number): void {
@@ -48,39 +48,39 @@ export class MemberMetrics implements HttpPart {
     else if (path.includes('.snap')) this.snapSyncs.observe(seconds);
   }
 
-  /** A figure that is looked up when somebody asks. */
+  /** Registers a gauge that is read at scrape time. */
   gauge(name: string, help: string, value: () => number): void {
-    const made: Gauge = new Gauge({
+    const metric: Gauge = new Gauge({
       name,
       help,
       registers: [this.registry],
-      collect: (): void => made.set(value()),
+      collect: (): void => metric.set(value()),
     });
   }
 
-  /** One that only grows. */
+  /** Registers a counter that is read at scrape time. */
   counter(name: string, help: string, value: () => number): void {
-    const made: Counter = new Counter({
+    const metric: Counter = new Counter({
       name,
       help,
       registers: [this.registry],
       collect(): void {
-        made.reset();
-        made.inc(value());
+        metric.reset();
+        metric.inc(value());
       },
     });
   }
 
-  /** One whose value is a text, as a label. */
+  /** Registers a string value, exposed as the label of a gauge that is always 1. */
   label(name: string, help: string, label: string, value: () => string): void {
-    const made = new Gauge({
+    const metric = new Gauge({
       name,
       help,
       labelNames: [label],
       registers: [this.registry],
       collect() {
-        made.reset();
-        made.set({ [label]: value() }, 1);
+        metric.reset();
+        metric.set({ [label]: value() }, 1);
       },
     });
   }
@@ -95,15 +95,15 @@ export class MemberMetrics implements HttpPart {
   }
 }
 
-/** What is looked up in the member when somebody asks. */
-export function addHostFigures(
+/** Registers the metrics that are read from the member at scrape time. */
+export function addHostMetrics(
   metrics: MemberMetrics,
   host: ServedMember,
   monitor: { readonly changes: number },
 ): void {
   metrics.counter(
     'etcd_server_leader_changes_seen_total',
-    'Leaders that came and went.',
+    'Number of leader changes seen.',
     () => monitor.changes,
   );
   addServer(metrics, host);
@@ -115,19 +115,19 @@ function addServer(metrics: MemberMetrics, host: ServedMember): void {
   const add = (name: string, help: string, value: () => number): void =>
     metrics.gauge(`etcd_server_${name}`, help, value);
   add('has_leader', 'Whether a leader is known.', () => Number(member.leader !== noNode));
-  add('is_leader', 'Whether this member leads.', () => Number(member.role === 'leader'));
-  add('is_learner', 'Whether this member has no vote.', () =>
+  add('is_leader', 'Whether this member is the leader.', () => Number(member.role === 'leader'));
+  add('is_learner', 'Whether this member is a learner.', () =>
     Number(host.state?.membership.get(config.id)?.isLearner ?? false),
   );
   add('proposals_committed_total', 'Index of the last committed entry.', () => member.commitIndex);
   add('proposals_applied_total', 'Index of the last applied entry.', () => member.appliedIndex);
-  add('proposals_pending', 'Requests that wait for their answer.', () => host.requestsWaiting);
+  add('proposals_pending', 'Number of pending requests.', () => host.requestsWaiting);
   add('quota_backend_bytes', 'Database size above which writes are refused.', () => config.quotaBytes);
   metrics.label('etcd_server_version', 'The version served.', 'server_version', () => etcdVersion);
   metrics.label('etcd_server_id', 'The id of this member.', 'server_id', () =>
     config.ids.foreign(config.id).toString(16),
   );
-  metrics.label('etcd_cluster_version', 'The agreed version.', 'cluster_version', () =>
+  metrics.label('etcd_cluster_version', 'The cluster version.', 'cluster_version', () =>
     (host.state?.membership.version ?? 'not_decided').replace(/\.\d+$/, ''),
   );
 }
@@ -141,15 +141,15 @@ function addStore(metrics: MemberMetrics, host: ServedMember): void {
   add('mvcc_db_total_size_in_bytes', 'Size of the database.', ({ backend }) => backend.sizeBytes);
   add(
     'mvcc_db_total_size_in_use_in_bytes',
-    'Size of the database without its free pages.',
+    'Size of the database, excluding free pages.',
     ({ backend }) => backend.sizeInUseBytes,
   );
   add('debugging_mvcc_current_revision', 'The current revision.', ({ store }) => store.currentRevision);
   add('debugging_mvcc_compact_revision', 'The compacted revision.', ({ store }) => store.compactRevision);
   add('debugging_mvcc_watch_stream_total', 'Open watch streams.', () => host.streamsOpen);
-  add('debugging_mvcc_slow_watcher_total', 'Watchers that lag.', ({ watches }) => watches.unsyncedCount);
-  add('mvcc_db_open_read_transactions', 'Readers of the database.', ({ backend }) => backend.openReaders);
-  add('debugging_mvcc_keys_total', 'Keys that there are.', ({ store }) => store.keyCount);
+  add('debugging_mvcc_slow_watcher_total', 'Number of unsynced watchers.', ({ watches }) => watches.unsyncedCount);
+  add('mvcc_db_open_read_transactions', 'Number of open read transactions.', ({ backend }) => backend.openReaders);
+  add('debugging_mvcc_keys_total', 'Number of keys.', ({ store }) => store.keyCount);
   add('debugging_mvcc_db_total_size_in_bytes', 'Size of the database.', ({ backend }) => backend.sizeBytes);
   add(
     'debugging_mvcc_watcher_total',
@@ -157,37 +157,37 @@ function addStore(metrics: MemberMetrics, host: ServedMember): void {
     ({ watches }) => watches.syncedCount + watches.unsyncedCount + watches.victimCount,
   );
   add('debugging_store_watchers', 'Watchers of the v2 store.', ({ v2 }) => v2.watcherCount);
-  add('debugging_auth_revision', 'The revision of auth.', ({ auth }) => auth.status().authRevision);
+  add('debugging_auth_revision', 'The auth store revision.', ({ auth }) => auth.status().authRevision);
 }
 
-/** The process's own, under the names that etcd has for them. */
-export function addProcessFigures({ registry }: MemberMetrics): void {
+/** Registers process metrics, including etcd's names for the file descriptor counts. */
+export function addProcessMetrics({ registry }: MemberMetrics): void {
   collectDefaultMetrics({ register: registry });
   const copy = (name: string, help: string, of: string): void => {
     const source = registry.getSingleMetric(of);
     if (source === undefined) return;
-    const made: Gauge = new Gauge({
+    const metric: Gauge = new Gauge({
       name,
       help,
       registers: [registry],
       async collect(): Promise<void> {
         const { values } = await (source as Gauge).get();
-        made.set(values[0]?.value ?? 0);
+        metric.set(values[0]?.value ?? 0);
       },
     });
   };
-  copy('os_fd_used', 'Files that are open.', 'process_open_fds');
-  copy('os_fd_limit', 'Files that may be open.', 'process_max_fds');
+  copy('os_fd_used', 'Number of open file descriptors.', 'process_open_fds');
+  copy('os_fd_limit', 'Maximum number of file descriptors.', 'process_max_fds');
 }
 
-/** Prometheus' own. */
+/** Prometheus's default buckets. */
 const secondsBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** Counts of one method. Plain numbers: they are counted for every call, and read once in a while. */
-class MethodFigures implements CallFigures {
+/** One method's counters. They are plain numbers because every call updates them and scrapes are rare. */
+class MethodMetrics implements CallMetrics {
   readonly labels: Readonly<Record<'grpc_method' | 'grpc_service' | 'grpc_type', string>>;
   readonly counts = { started: 0, received: 0, sent: 0, receivedBytes: 0, sentBytes: 0 };
-  /** By code. */
+  /** Completed calls, indexed by status code. */
   readonly handled: number[] = codeNames.map(() => 0);
   private readonly seconds: Histogram | null;
 
@@ -220,15 +220,15 @@ class MethodFigures implements CallFigures {
   }
 }
 
-/** Calls of gRPC under the names that Go's servers use (grpc-prometheus): started, handled by code, messages; on demand the time that they took. */
-export class GrpcFigures {
-  private readonly methods: MethodFigures[] = [];
+/** gRPC call metrics with go-grpc-prometheus's names. The latency histogram is optional. */
+export class GrpcMetrics {
+  private readonly methods: MethodMetrics[] = [];
   private readonly seconds: Histogram | null;
 
   constructor(registry: Registry, measuresTime: boolean) {
     const registers = [registry];
     const labelNames = ['grpc_method', 'grpc_service', 'grpc_type'];
-    const add = (name: string, help: string, count: keyof MethodFigures['counts'], byMethod = true): void => {
+    const add = (name: string, help: string, count: keyof MethodMetrics['counts'], byMethod = true): void => {
       const counter: Counter = new Counter({
         name,
         help,
@@ -240,15 +240,15 @@ export class GrpcFigures {
         },
       });
     };
-    add('grpc_server_started_total', 'Calls that began.', 'started');
-    add('grpc_server_msg_received_total', 'Messages of clients.', 'received');
-    add('grpc_server_msg_sent_total', 'Messages to clients.', 'sent');
+    add('grpc_server_started_total', 'Number of calls started.', 'started');
+    add('grpc_server_msg_received_total', 'Number of messages received from clients.', 'received');
+    add('grpc_server_msg_sent_total', 'Number of messages sent to clients.', 'sent');
     const network = 'etcd_network_client_grpc';
     add(`${network}_received_bytes_total`, 'Bytes of messages from gRPC clients.', 'receivedBytes', false);
     add(`${network}_sent_bytes_total`, 'Bytes of messages to gRPC clients.', 'sentBytes', false);
     const handled: Counter = new Counter({
       name: 'grpc_server_handled_total',
-      help: 'Calls that ended, whatever the outcome.',
+      help: 'Number of calls completed, successfully or not.',
       labelNames: ['grpc_code', ...labelNames],
       registers,
       collect: (): void => {
@@ -262,16 +262,16 @@ export class GrpcFigures {
       ? null
       : new Histogram({
           name: 'grpc_server_handling_seconds',
-          help: 'How long calls took.',
+          help: 'Latency of calls.',
           labelNames,
           buckets: secondsBuckets,
           registers,
         });
   }
 
-  readonly of = (method: ServedMethod): CallFigures => {
-    const figures = new MethodFigures(method, this.seconds);
-    this.methods.push(figures);
-    return figures;
+  readonly of = (method: ServedMethod): CallMetrics => {
+    const metrics = new MethodMetrics(method, this.seconds);
+    this.methods.push(metrics);
+    return metrics;
   };
 }

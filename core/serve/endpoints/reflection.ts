@@ -1,6 +1,6 @@
 /**
- * gRPC server reflection. The public class of @grpc/reflection finds its .proto file through
- * `__dirname`, which fails in a bundle. This module uses its implementation with the build's copy of that file.
+ * gRPC server reflection. The public class of @grpc/reflection finds its .proto file through `__dirname`,
+ * which fails in a bundle. This module uses its implementation with the build's copy of that file.
  */
 import { fileURLToPath } from 'node:url';
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';

@@ -7,24 +7,26 @@ import type { ByteString } from '../../base/bytes.ts';
 import { bodiesBytesMax } from '../../limits.ts';
 import { isSmallResponse, type ResponseScheduler, ResponseWriter } from '../host/responses.ts';
 
-/** One family of paths, such as the JSON gateway. */
-export interface HttpPart {
-  /** `path` is decoded and clean. False: not one of its paths. */
+/** Handles one group of paths, such as the JSON gateway. */
+export interface HttpHandler {
+  /** `path` is decoded and normalized. Returns false if this handler does not serve it. */
   handle(request: IncomingMessage, response: ServerResponse, path: ByteString): boolean;
 }
 
-/** Bodies above this are refused before they are whole: the largest request in base64, and some. */
+/**
+ * Fits the largest request in base64, with a margin. Larger bodies are rejected before they are fully read.
+ */
 const bodyBytesMax = 4 * 1024 * 1024;
 
-export function answerText(response: ServerResponse, status: number, text: string): void {
-  answer(response, status, 'text/plain; charset=utf-8', text);
+export function sendText(response: ServerResponse, status: number, text: string): void {
+  send(response, status, 'text/plain; charset=utf-8', text);
 }
 
-export function answerJson(response: ServerResponse, status: number, text: string): void {
-  answer(response, status, 'application/json', text);
+export function sendJson(response: ServerResponse, status: number, text: string): void {
+  send(response, status, 'application/json', text);
 }
 
-function answer(response: ServerResponse, status: number, type: string, text: string): void {
+function send(response: ServerResponse, status: number, type: string, text: string): void {
   if (response.headersSent) return;
   response.writeHead(status, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(text) });
   response.end(text);
@@ -32,64 +34,73 @@ function answer(response: ServerResponse, status: number, type: string, text: st
 
 export function notFound(response: ServerResponse): void {
   response.setHeader('X-Content-Type-Options', 'nosniff');
-  answerText(response, 404, '404 page not found\n');
+  sendText(response, 404, '404 page not found\n');
 }
 
-/** The bytes that `%` and two digits stand for, and all others as they are. Null: a `%` without two digits. */
+/** Decodes percent escapes to bytes. Returns null if a `%` is not followed by two hex digits. */
 export function percentDecoded(text: string): ByteString | null {
   if (/%(?![0-9a-fA-F]{2})/.test(text)) return null;
   const byteOf = (escape: string): string => String.fromCharCode(Number.parseInt(escape.slice(1), 16));
   return text.replace(/%../g, byteOf) as ByteString;
 }
 
-/** Bodies of requests that are not whole. Slow senders hold no more than `bodiesBytesMax` together, and stand in nobody's way who has others. */
-export class Bodies {
+/**
+ * Buffers incomplete request bodies. All senders that share an instance can hold at most `bodiesBytesMax` in
+ * total. Separate instances don't affect each other.
+ */
+export class BodyReader {
   private heldBytes = 0;
 
-  /** Gathers one. `done` hears once: the bytes, or null if they are too many or the sender is gone; `refuseLarge` answers the former. */
-  gather(
+  /**
+   * Reads one body and calls `done` once. Passes null if the sender disconnects or a size limit is exceeded.
+   * In the latter case it first calls `refuseLarge` to send the error response.
+   */
+  read(
     request: IncomingMessage,
     bytesMax: number,
     refuseLarge: () => void,
     done: (body: Buffer | null) => void,
   ): void {
-    const pieces: Buffer[] = [];
+    const chunks: Buffer[] = [];
     let size = 0;
     let isOver = false;
     const end = (body: Buffer | null): void => {
       if (isOver) return;
       isOver = true;
       this.heldBytes -= size;
-      pieces.length = 0;
+      chunks.length = 0;
       done(body);
     };
-    request.on('data', (piece: Buffer) => {
+    request.on('data', (chunk: Buffer) => {
       if (isOver) return;
-      size += piece.length;
-      this.heldBytes += piece.length;
-      pieces.push(piece);
+      size += chunk.length;
+      this.heldBytes += chunk.length;
+      chunks.push(chunk);
       if (size <= bytesMax && this.heldBytes <= bodiesBytesMax) return;
       refuseLarge();
       end(null);
     });
-    request.on('end', () => end(Buffer.concat(pieces)));
+    request.on('end', () => end(Buffer.concat(chunks)));
     request.on('error', () => end(null));
     request.on('close', () => end(null));
   }
 }
 
-const clientBodies = new Bodies();
+const clientBodies = new BodyReader();
 
-/** The whole body; null if it is too large, which is answered then, or the client is gone. */
+/**
+ * Reads the whole body. Returns null if the client disconnects, or after sending 413 if the body is too
+ * large.
+ */
 export function readBody(request: IncomingMessage, response: ServerResponse): Promise<Buffer | null> {
   const refuseLarge = (): void => {
     response.setHeader('Connection', 'close');
-    answerText(response, 413, 'Request Entity Too Large\n');
+    sendText(response, 413, 'Request Entity Too Large\n');
   };
-  return new Promise((resolve) => clientBodies.gather(request, bodyBytesMax, refuseLarge, resolve));
+  return new Promise((resolve) => clientBodies.read(request, bodyBytesMax, refuseLarge, resolve));
 }
 
-/** The head of a stream of answers, one a line. */
+/** Writes the headers of a stream with one JSON response per line. */
 export function beginStream(response: ServerResponse): void {
   if (response.headersSent) return;
   const type = { 'Content-Type': 'application/json', 'Grpc-Metadata-Content-Type': 'application/grpc' };
@@ -109,7 +120,7 @@ export function sendMessage<T>(
   message: T,
 ): void {
   response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
-  if (isSmallResponse(message)) return answerJson(response, 200, messageToJson(schema, message));
+  if (isSmallResponse(message)) return sendJson(response, 200, messageToJson(schema, message));
   beginStream(response);
   const writer = createBodyWriter(scheduler, response);
   writer.write(message, jsonChunks(schema, message));
@@ -140,14 +151,14 @@ export function whenClosed(response: ServerResponse, then: () => void): void {
 }
 
 export function refuse(response: ServerResponse, error: ErrorResponse): void {
-  answerJson(response, httpStatusOf(error.code), errorToJson(error));
+  sendJson(response, httpStatusOf(error.code), errorToJson(error));
 }
 
 export function invalidArgument(message: string): ErrorResponse {
   return { kind: 'error', code: grpcCodes.INVALID_ARGUMENT, message };
 }
 
-/** How a stream ends that has an error. */
+/** Formats the last line of a stream that ends with an error. */
 export function streamError(error: ErrorResponse): string {
   const { code, message } = error;
   const http_code = httpStatusOf(code);

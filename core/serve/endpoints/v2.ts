@@ -1,6 +1,6 @@
 /**
- * The v2 API (etcd --enable-v2): keys, members and statistics. Reads and watches are served from this member's store; writes and quorum reads go
- * through the log. Its own users and roles are not served.
+ * The v2 API (--enable-v2): keys, members and statistics. Reads and watches use this member's store. Writes
+ * and quorum reads go through the Raft log. The v2 auth API is not supported.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { estimateBytes } from '../../api/chunks.ts';
@@ -28,15 +28,15 @@ import { reasonOf } from '../config/errors.ts';
 import type { ServedMember, ServedV2Watcher } from '../host/member_host.ts';
 import { isSmallResponse } from '../host/responses.ts';
 import {
-  answerJson,
-  answerText,
+  sendJson,
+  sendText,
   createBodyWriter,
-  type HttpPart,
+  type HttpHandler,
   percentDecoded,
   readBody,
 } from './reply.ts';
 
-export class V2Face implements HttpPart {
+export class V2Handler implements HttpHandler {
   private readonly host: ServedMember;
   private readonly keys: V2Keys;
   private readonly members: V2Members;
@@ -56,7 +56,7 @@ export class V2Face implements HttpPart {
     if (family === 'stats') return this.serveStats(request, response, rest);
     if (family === 'machines') {
       const urls = this.host.state?.membership.list().flatMap(({ clientUrls }) => clientUrls) ?? [];
-      answerText(response, 200, urls.join(', '));
+      sendText(response, 200, urls.join(', '));
       return true;
     }
     response.setHeader('X-Etcd-Cluster-Id', this.host.config.clusterId.toString(16));
@@ -85,7 +85,7 @@ function* eventLineChunks(event: V2Event): Generator<Buffer | string> {
   yield '\n';
 }
 
-/** /v2/keys: reads and watches from this member's store, writes and quorum reads through the log. */
+/** Serves /v2/keys. */
 class V2Keys {
   private readonly host: ServedMember;
 
@@ -113,14 +113,14 @@ class V2Keys {
         isForm ? body.toString('latin1') : '',
         this.host.clock.wallNs(),
       );
-      await this.answer(call, method, response);
+      await this.execute(call, method, response);
     } catch (error) {
       if (!(error instanceof V2Error)) throw error;
       refuseV2(response, withoutStorePrefix(error));
     }
   }
 
-  private async answer(
+  private async execute(
     { request, noValue }: V2Call,
     method: string,
     response: ServerResponse,
@@ -134,7 +134,7 @@ class V2Keys {
     const logged = method === 'GET' || method === 'HEAD' ? { ...request, method: fromText('QGET') } : request;
     const applied = await this.host.requestV2(logged);
     if (applied.kind === 'error') throw applied.error;
-    if (applied.kind === 'event') this.answerEvent(applied.event, noValue, response);
+    if (applied.kind === 'event') this.sendEvent(applied.event, noValue, response);
     else {
       const reason = applied.kind === 'refused' ? applied.reason.message : 'etcdserver: unknown method';
       throw new V2Error(V2Code.raftInternal, fromText(reason), 0);
@@ -145,7 +145,7 @@ class V2Keys {
     const found = this.host.readV2(request);
     if (found === null) throw new V2Error(V2Code.leaderElect, fromText(''), 0);
     if (found.kind === 'error') throw found.error;
-    if (found.kind === 'event') this.answerEvent(found.event, false, response);
+    if (found.kind === 'event') this.sendEvent(found.event, false, response);
     else this.watch(found.watcher, response);
   }
 
@@ -156,12 +156,12 @@ class V2Keys {
     response.setHeader('X-Raft-Term', String(member.term));
   }
 
-  private answerEvent(event: V2Event, noValue: boolean, response: ServerResponse): void {
+  private sendEvent(event: V2Event, noValue: boolean, response: ServerResponse): void {
     this.raftHeaders(response, event.etcdIndex);
     const hides = noValue && event.action !== 'get' && event.action !== 'delete';
     const status = isCreated(event) ? 201 : 200;
-    if (hides) return answerV2(response, status, fromText(`{"action":"${event.action}"}`));
-    if (isSmallResponse(event)) return answerV2(response, status, eventJson(withoutPrefix(event, prefix)));
+    if (hides) return sendV2(response, status, fromText(`{"action":"${event.action}"}`));
+    if (isSmallResponse(event)) return sendV2(response, status, eventJson(withoutPrefix(event, prefix)));
     response.writeHead(status, { 'Content-Type': 'application/json' });
     const writer = createBodyWriter(this.host.scheduler, response);
     writer.write(event, eventLineChunks(event));
@@ -203,24 +203,27 @@ class V2Keys {
   }
 }
 
-/** Errors name keys as clients know them. */
+/** Strips the store's internal prefix from the key in an error. */
 function withoutStorePrefix(error: V2Error): V2Error {
   const { code, reason, index } = error;
   if (reason !== prefix && !reason.startsWith(`${prefix}/`)) return error;
   return new V2Error(code, reason.slice(prefix.length) as ByteString, index);
 }
 
-/** What a request to /v2/keys asks for. */
+/** A parsed /v2/keys request. */
 interface V2Call {
   readonly request: V2Request;
-  /** True: what is there now is not told, nor what was there before. */
+  /** If true, the response omits the current and previous node (`noValueOnSuccess`). */
   readonly noValue: boolean;
 }
 
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
 
-/** Query and form, byte for byte: of a name that stands several times, the body's comes first, as in Go. */
+/**
+ * The query and form parameters as raw bytes. As in Go, the first value of a repeated name wins, and the body
+ * precedes the query.
+ */
 class Form {
   private readonly values = new Map<string, ByteString>();
 
@@ -230,10 +233,10 @@ class Form {
 
   private read(text: string): void {
     const escape = /%(?![0-9a-fA-F]{2}).{0,2}/s.exec(text);
-    if (escape !== null) throw wrong(V2Code.invalidForm, `invalid URL escape "${escape[0]}"`);
-    if (text.includes(';')) throw wrong(V2Code.invalidForm, 'invalid semicolon separator in query');
+    if (escape !== null) throw v2Error(V2Code.invalidForm, `invalid URL escape "${escape[0]}"`);
+    if (text.includes(';')) throw v2Error(V2Code.invalidForm, 'invalid semicolon separator in query');
     const fields = text.split('&', formFieldsMax + 1);
-    if (fields.length > formFieldsMax) throw wrong(V2Code.invalidForm, `more than ${formFieldsMax} fields`);
+    if (fields.length > formFieldsMax) throw v2Error(V2Code.invalidForm, `more than ${formFieldsMax} fields`);
     for (const field of fields) {
       const [name = '', value = ''] = field
         .split(/=(.*)/s, 2)
@@ -251,26 +254,26 @@ class Form {
     if (text === null) return null;
     if (/^(?:1|t|T|true|TRUE|True)$/.test(text)) return true;
     if (/^(?:0|f|F|false|FALSE|False)$/.test(text)) return false;
-    throw wrong(V2Code.invalidField, `invalid value for ${quoted}`);
+    throw v2Error(V2Code.invalidField, `invalid value for ${quoted}`);
   }
 
-  /** 64 bits, unsigned; 0 if it is not there. */
+  /** Parses an unsigned 64-bit parameter. Returns 0 if it is absent. */
   count(name: string, code: V2Code): bigint {
     const text = this.text(name);
     if (text === null) return 0n;
-    // A long text is no number of 64 bits, and BigInt takes a time that grows with its square.
+    // Check the length first, because BigInt parsing takes quadratic time.
     const digits = text.replace(/^0+(?=\d)/, '');
     const value = /^\d{1,20}$/.test(digits) ? BigInt(digits) : -1n;
     if (value >= 0n && value <= uint64Max) return value;
-    throw wrong(code, `invalid value for "${name}"`);
+    throw v2Error(code, `invalid value for "${name}"`);
   }
 }
 
-function wrong(code: V2Code, reason: string): V2Error {
+function v2Error(code: V2Code, reason: string): V2Error {
   return new V2Error(code, fromText(reason), 0);
 }
 
-/** Throws V2Error, in etcd's order of checks. `path` is what follows /v2/keys, decoded. */
+/** Throws V2Error, checking in the same order as etcd. `path` is the decoded part after /v2/keys. */
 function parseV2Request(
   method: string,
   path: ByteString,
@@ -284,20 +287,20 @@ function parseV2Request(
   const [recursive, sorted, wait, dir, quorum, stream] = (
     ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream'] as const
   ).map((name) => form.boolean(name) ?? false) as [boolean, boolean, boolean, boolean, boolean, boolean];
-  if (wait && method !== 'GET') throw wrong(V2Code.invalidField, '"wait" can only be used with GET requests');
+  if (wait && method !== 'GET') throw v2Error(V2Code.invalidField, '"wait" can only be used with GET requests');
   const prevValue = form.text('prevValue');
-  if (prevValue === '') throw wrong(V2Code.prevValueRequired, '"prevValue" cannot be empty');
+  if (prevValue === '') throw v2Error(V2Code.prevValueRequired, '"prevValue" cannot be empty');
   const noValue = form.boolean('noValueOnSuccess') ?? false;
-  // Empty: the node is not to expire (any more).
+  // An empty TTL means that the node does not expire.
   const hasTtl = (form.text('ttl') ?? '') !== '';
   const ttl = hasTtl ? form.count('ttl', V2Code.ttlNotNumber) : null;
   const prevExist = form.boolean('prevExist', 'prevExist');
   const refresh = form.boolean('refresh', 'refresh');
   const value = form.text('value') ?? emptyByteString;
   if (refresh === true && value !== '') {
-    throw wrong(V2Code.refreshValue, 'A value was provided on a refresh');
+    throw v2Error(V2Code.refreshValue, 'A value was provided on a refresh');
   }
-  if (refresh === true && ttl === null) throw wrong(V2Code.refreshTtlRequired, 'No TTL value set');
+  if (refresh === true && ttl === null) throw v2Error(V2Code.refreshTtlRequired, 'No TTL value set');
   const request = makeV2Request({
     method: fromText(method),
     path: storePath(path),
@@ -323,7 +326,10 @@ function expiryOf(ttlSeconds: bigint, wallNs: bigint): bigint {
   return at > int64Max ? int64Max : at;
 }
 
-/** Keys lie below /1 in the store. No path leads out of there: a clean one begins at its own root, which has nothing above it. */
+/**
+ * Maps a client path to its location under /1 in the store. Normalizing first stops `..` from escaping that
+ * prefix.
+ */
 function storePath(path: ByteString): ByteString {
   const clean = cleanPath(path);
   return (clean === rootPath ? keysNamespace : keysNamespace + clean) as ByteString;
@@ -331,7 +337,7 @@ function storePath(path: ByteString): ByteString {
 
 const memberMethods = ['GET', 'POST', 'DELETE', 'PUT'] as const;
 
-/** /v2/members: the membership as the v2 API shows and changes it. */
+/** Serves /v2/members. */
 class V2Members {
   private readonly host: ServedMember;
 
@@ -357,7 +363,7 @@ class V2Members {
     return members.sort((a, b) => (ids.foreign(a.id) < ids.foreign(b.id) ? -1 : 1));
   }
 
-  private shown({ id, name, peerUrls, clientUrls }: ClusterMember): object {
+  private toJson({ id, name, peerUrls, clientUrls }: ClusterMember): object {
     const hex = this.host.config.ids.foreign(id).toString(16);
     return { id: hex, name, peerURLs: peerUrls, clientURLs: clientUrls };
   }
@@ -365,28 +371,28 @@ class V2Members {
   private list(which: string, response: ServerResponse): void {
     const { members } = this;
     if (which === '') {
-      const shown = members.map((member) => this.shown(member));
-      answerV2(response, 200, fromText(JSON.stringify({ members: shown })));
+      const listed = members.map((member) => this.toJson(member));
+      sendV2(response, 200, fromText(JSON.stringify({ members: listed })));
       return;
     }
     const leader = members.find(({ id }) => id === this.host.member.leader);
-    if (which !== 'leader') answerMessage(response, 404, 'Not found');
-    else if (leader === undefined) answerMessage(response, 503, 'During election');
-    else answerV2(response, 200, fromText(JSON.stringify(this.shown(leader))));
+    if (which !== 'leader') sendErrorMessage(response, 404, 'Not found');
+    else if (leader === undefined) sendErrorMessage(response, 503, 'During election');
+    else sendV2(response, 200, fromText(JSON.stringify(this.toJson(leader))));
   }
 
   private async add(urls: readonly string[], response: ServerResponse): Promise<void> {
-    const answer = await this.host.request(
+    const result = await this.host.request(
       { kind: 'member_add', member_add: { peerURLs: urls.map(fromText) } },
       undefined,
     );
-    if (answer.kind === 'error') {
-      refuseChange(response, answer, '');
+    if (result.kind === 'error') {
+      refuseChange(response, result, '');
       return;
     }
-    const added = answer.kind === 'member_add' ? answer.member_add.member.ID : 0n;
+    const added = result.kind === 'member_add' ? result.member_add.member.ID : 0n;
     const member = this.members.find(({ id }) => this.host.config.ids.foreign(id) === added);
-    if (member !== undefined) answerV2(response, 201, fromText(JSON.stringify(this.shown(member))));
+    if (member !== undefined) sendV2(response, 201, fromText(JSON.stringify(this.toJson(member))));
   }
 
   private async remove(id: string, response: ServerResponse): Promise<void> {
@@ -404,7 +410,7 @@ class V2Members {
     request: (id: bigint) => ClientRequest,
   ): Promise<void> {
     if (!/^[0-9a-fA-F]{1,16}$/.test(id)) {
-      answerMessage(response, 404, `No such member: ${id}`);
+      sendErrorMessage(response, 404, `No such member: ${id}`);
       return;
     }
     const foreign = BigInt(`0x${id}`);
@@ -412,11 +418,11 @@ class V2Members {
       .removed()
       .some((removed) => this.host.config.ids.foreign(removed) === foreign);
     if (isRemoved === true) {
-      answerMessage(response, 410, `Member permanently removed: ${id}`);
+      sendErrorMessage(response, 410, `Member permanently removed: ${id}`);
       return;
     }
-    const answer = await this.host.request(request(foreign), undefined);
-    if (answer.kind === 'error') refuseChange(response, answer, id);
+    const result = await this.host.request(request(foreign), undefined);
+    if (result.kind === 'error') refuseChange(response, result, id);
     else {
       response.writeHead(204);
       response.end();
@@ -424,14 +430,14 @@ class V2Members {
   }
 }
 
-/** The addresses in the body; null if there are none, which is answered then. */
+/** Returns the peer URLs in the request body. If there are none, sends an error response and returns null. */
 async function peerUrlsIn(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<readonly string[] | null> {
   const type = request.headers['content-type'] ?? '';
   if (type !== 'application/json') {
-    answerMessage(response, 415, `Bad Content-Type ${type}, accept application/json`);
+    sendErrorMessage(response, 415, `Bad Content-Type ${type}, accept application/json`);
     return null;
   }
   const body = await readBody(request, response);
@@ -441,20 +447,20 @@ async function peerUrlsIn(
     if (Array.isArray(peerURLs) && peerURLs.length > 0 && peerURLs.every((url) => typeof url === 'string')) {
       return peerURLs;
     }
-    answerMessage(response, 400, 'no valid URLs given');
+    sendErrorMessage(response, 400, 'no valid URLs given');
   } catch (error) {
-    answerMessage(response, 400, reasonOf(error));
+    sendErrorMessage(response, 400, reasonOf(error));
   }
   return null;
 }
 
 function refuseChange(response: ServerResponse, { message }: ErrorResponse, id: string): void {
-  if (message === errors.memberNotFound.message) answerMessage(response, 404, `No such member: ${id}`);
+  if (message === errors.memberNotFound.message) sendErrorMessage(response, 404, `No such member: ${id}`);
   else if (message === errors.peerUrlExists.message) {
-    answerMessage(response, 409, 'membership: peerURL exists');
-  } else if (message === errors.memberExists.message) answerMessage(response, 409, 'membership: ID exists');
-  else if (message === errors.memberBadUrls.message) answerMessage(response, 400, message);
-  else answerMessage(response, 500, 'Internal Server Error');
+    sendErrorMessage(response, 409, 'membership: peerURL exists');
+  } else if (message === errors.memberExists.message) sendErrorMessage(response, 409, 'membership: ID exists');
+  else if (message === errors.memberBadUrls.message) sendErrorMessage(response, 400, message);
+  else sendErrorMessage(response, 500, 'Internal Server Error');
 }
 
 const stateNames = {
@@ -464,7 +470,7 @@ const stateNames = {
   leader: 'StateLeader',
 } as const;
 
-/** /v2/stats: what this member tells of itself, of its followers and of the v2 store. */
+/** Serves /v2/stats: statistics for this member, the leader and the v2 store. */
 class V2Stats {
   private readonly host: ServedMember;
   private readonly startedNs: bigint;
@@ -474,13 +480,13 @@ class V2Stats {
     this.startedNs = host.clock.wallNs();
   }
 
-  /** False: there are no such figures. */
+  /** Returns false if `which` is not a known statistics path. */
   serve(response: ServerResponse, which: string): boolean {
-    if (which === 'self') answerObject(response, this.self());
+    if (which === 'self') sendObject(response, this.self());
     else if (which === 'leader') this.leader(response);
     else if (which === 'store') {
       const { state } = this.host;
-      answerJson(response, 200, state === null ? '{}' : toText(state.v2.statsJson()));
+      sendJson(response, 200, state === null ? '{}' : toText(state.v2.statsJson()));
     } else return false;
     return true;
   }
@@ -507,24 +513,24 @@ class V2Stats {
 
   private leader(response: ServerResponse): void {
     const { member } = this.host;
-    if (member.role === 'leader') answerObject(response, { leader: this.leaderId, followers: {} });
-    else answerMessage(response, 403, 'not current leader');
+    if (member.role === 'leader') sendObject(response, { leader: this.leaderId, followers: {} });
+    else sendErrorMessage(response, 403, 'not current leader');
   }
 }
 
-function answerObject(response: ServerResponse, value: object): void {
-  answerJson(response, 200, JSON.stringify(value));
+function sendObject(response: ServerResponse, value: object): void {
+  sendJson(response, 200, JSON.stringify(value));
 }
 
-/** A JSON document in UTF-8, with the line end that Go's encoder writes. */
-function answerV2(response: ServerResponse, status: number, json: ByteString): void {
+/** Sends a UTF-8 JSON document with a trailing newline, as Go's encoder does. */
+function sendV2(response: ServerResponse, status: number, json: ByteString): void {
   const body = Buffer.from(`${json}\n`, 'latin1');
   response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': body.length });
   response.end(body);
 }
 
-/** The same without a line end. */
-function answerMessage(response: ServerResponse, status: number, message: string): void {
+/** Sends `{"message": ...}` without a trailing newline. */
+function sendErrorMessage(response: ServerResponse, status: number, message: string): void {
   const body = Buffer.from(JSON.stringify({ message }));
   response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': body.length });
   response.end(body);
@@ -532,7 +538,7 @@ function answerMessage(response: ServerResponse, status: number, message: string
 
 function refuseV2(response: ServerResponse, error: V2Error): void {
   response.setHeader('X-Etcd-Index', String(error.index));
-  answerV2(response, error.httpStatus, errorJson(error));
+  sendV2(response, error.httpStatus, errorJson(error));
 }
 
 function methodNotAllowed(response: ServerResponse, allowed: readonly string[]): void {

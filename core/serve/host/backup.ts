@@ -1,12 +1,13 @@
 /**
- * A database file as of one moment, read in pieces while the member goes on writing into it.
+ * Reads a consistent copy of the database file while the member keeps writing to it.
  *
- * The pages of a committed state stay in the file as long as somebody reads it (bbolt copies its file alike: Tx.WriteTo). Before the first
- * piece is read, the state must have come to the file, which takes two syncs:
+ * An open read transaction stops the pages of a committed state from being reused (like bbolt's Tx.WriteTo).
+ * That state must reach the file, which takes two syncs, before the first chunk is read:
  *
- *     commit; open a reader; look at the file's meta: transaction 40     a commit may be under way, 41; the new one is then 42
- *     look again every 5 ms                                              until the meta says 42, or nothing is under way
- *     open the file, look at its inode                                   another file has the name by now: all of it again
+ * 1. Commit, open a read transaction and read the file's meta page. Suppose it shows transaction 40. Commit
+ *    41 may be in flight, so our commit is at most 42.
+ * 2. Poll every 5 ms until the meta page shows 42 or no commit is in flight.
+ * 3. Open the file and check its inode. If the file was replaced, start over.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -25,32 +26,37 @@ import type { ByteString } from '../../base/bytes.ts';
 import { checkRight } from '../../server/apply_auth.ts';
 import type { MemberState } from '../../server/state.ts';
 
-/** Enough for both metas, whatever the size of a page. */
+/** Enough for both meta pages at any page size. */
 const headBytes = 2 * 65_536;
-/** How often it is looked whether the commit is in the file: it takes two syncs. */
-const lookMs = 5;
+/** How often to check whether the commit has reached the file. */
+const pollMs = 5;
 
-/** What a backup needs of a member that goes on. */
+/** The access to a running member that a backup needs. */
 export interface BackupSource {
-  /** Of the database's file. */
+  /** The path of the database file. */
   readonly path: string;
-  /** Does it between two inputs. Rejects with RequestFailure when the member stops. */
+  /**
+   * Runs `work` between two of the member's inputs. Rejects with RequestFailure if the member has stopped.
+   */
   turn<Result>(work: (backend: Backend) => Result): Promise<Result>;
 }
 
-/** A file as it was found under its name. */
-interface Found {
+/** The inode and newest meta page of the database file. */
+interface FileState {
   readonly inode: number;
   readonly meta: Meta;
 }
 
-/** What is in the file before anything else happens: the commit under way is no more than one transaction further. */
-interface Begun extends Found {
-  /** Keeps the pages of this and all later states from being used again. */
+/** The file's state when the backup starts. A commit in flight is at most one transaction ahead of it. */
+interface BackupStart extends FileState {
+  /** Prevents reuse of the pages of this and all later states. */
   readonly view: ReadView;
 }
 
-/** Free pages come along. Must be closed: the file grows as long as it is open. */
+/**
+ * A consistent copy of the database file, including free pages. Close it promptly: the file grows while it is
+ * open.
+ */
 export class Backup {
   readonly sizeBytes: number;
   private readonly file: FileHandle;
@@ -66,21 +72,24 @@ export class Backup {
       this.head.set(encodeMetaPage(older), metaSlot(older.txid) * meta.pageBytes);
   }
 
-  /** Commits what was written so far and waits until the file has it. Rejects with RequestFailure when the member stops. */
+  /**
+   * Commits pending writes and waits until they are in the file. Rejects with RequestFailure if the member
+   * stops.
+   */
   static async open(source: BackupSource): Promise<Backup> {
     for (;;) {
-      const begun = await source.turn((backend): Begun => {
+      const start = await source.turn((backend): BackupStart => {
         backend.commit();
-        return { view: backend.read(), ...look(source.path) };
+        return { view: backend.read(), ...inspectPath(source.path) };
       });
-      const file = await fileWithCommit(source, begun);
-      if (file !== null) return new Backup(file, begun.view, lookInto(file.fd).meta);
-      // Another file has taken the name: a defragmentation, a snapshot from the leader.
-      begun.view.end();
+      const file = await fileWithCommit(source, start);
+      if (file !== null) return new Backup(file, start.view, inspectFile(file.fd).meta);
+      // A defragmentation or a snapshot from the leader replaced the file, so retry.
+      start.view.end();
     }
   }
 
-  /** A part of the file, whole. */
+  /** Reads exactly `lengthBytes` bytes. */
   async read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(lengthBytes);
     for (let at = 0; at < lengthBytes;) {
@@ -98,46 +107,46 @@ export class Backup {
   }
 }
 
-/** The file when everything that was written before is in it; null if it was replaced. */
-async function fileWithCommit(source: BackupSource, begun: Begun): Promise<FileHandle | null> {
+/** Opens the file once it contains all earlier writes. Returns null if the file was replaced. */
+async function fileWithCommit(source: BackupSource, start: BackupStart): Promise<FileHandle | null> {
   let file: FileHandle | null = null;
   try {
     for (;;) {
       const { inode, meta, settled } = await source.turn((backend) => ({
-        ...look(source.path),
+        ...inspectPath(source.path),
         settled: backend.settled,
       }));
-      if (inode !== begun.inode) return null;
-      if (settled || meta.txid >= begun.meta.txid + 2) break;
-      await new Promise((resolve) => setTimeout(resolve, lookMs));
+      if (inode !== start.inode) return null;
+      if (settled || meta.txid >= start.meta.txid + 2) break;
+      await new Promise((resolve) => setTimeout(resolve, pollMs));
     }
     file = await open(source.path, 'r');
-    if (lookInto(file.fd).inode === begun.inode) return file;
+    if (inspectFile(file.fd).inode === start.inode) return file;
     await file.close();
     return null;
   } catch (error) {
-    begun.view.end();
+    start.view.end();
     await file?.close();
     throw error;
   }
 }
 
-function look(path: string): Found {
+function inspectPath(path: string): FileState {
   const descriptor = openSync(path, 'r');
   try {
-    return lookInto(descriptor);
+    return inspectFile(descriptor);
   } finally {
     closeSync(descriptor);
   }
 }
 
-function lookInto(descriptor: number): Found {
+function inspectFile(descriptor: number): FileState {
   const head = new Uint8Array(headBytes);
   const count = readSync(descriptor, head, 0, headBytes, 0);
   return { inode: fstatSync(descriptor).ino, meta: newestMeta(head.subarray(0, count)) };
 }
 
-/** Returns the error if the owner of this token may not take a backup, or else null. */
+/** Returns the error if the token lacks permission to take a backup, or else null. */
 export function backupRefusal(
   { auth }: MemberState,
   token: ByteString | undefined,

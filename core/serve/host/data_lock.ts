@@ -1,12 +1,13 @@
 /**
- * Keeps a second process off a data directory.
+ * Prevents two processes from using the same data directory.
  *
- * The lock is flock(2)'s, which Node has no call for. So the program `flock` takes it on a file that this process has open, and ends; the lock belongs
- * to the open file, and lasts until this process closes it or is gone, however it ends. Nothing can be left behind. The database's file is locked in
- * the same way, as etcd itself does it: a running etcd keeps detcd off, and detcd keeps an etcd off, as long as the file is not replaced (by a
- * defragmentation, or a snapshot).
+ * Node has no flock(2), so the `flock` program locks a descriptor that this process has open, then exits. The
+ * lock belongs to the open file. It lasts until this process closes the file or dies, so it never goes stale.
  *
- * Without the program (it is part of util-linux) the lock file says who has it: its process id, and when that process started.
+ * The database file is locked too, as etcd does. This keeps etcd and detcd from sharing a directory, until a
+ * defragmentation or snapshot replaces the file.
+ *
+ * If `flock` (part of util-linux) is missing, the fallback is the pid and start time stored in the lock file.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, fstatSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -25,7 +26,7 @@ export class DataLock {
     this.root = root;
   }
 
-  /** Throws ConfigError if somebody has the directory, or it can't be written. */
+  /** Throws ConfigError if the directory is locked or not writable. */
   static take(root: string): DataLock {
     const lock = new DataLock(root);
     try {
@@ -43,14 +44,14 @@ export class DataLock {
     return lock;
   }
 
-  /** Call again when the member has made its database. */
+  /** Locks the database file if it exists. Call this again after the member has created it. */
   lockDatabase(): void {
     const found = statSync(join(this.root, dbPath), { throwIfNoEntry: false });
     const isKnown = this.descriptors.some((descriptor) => fstatSync(descriptor).ino === found?.ino);
     if (found !== undefined && !isKnown) this.lockFile(dbPath, 'r+');
   }
 
-  /** False if there is no program to lock with. */
+  /** Returns false if the `flock` program is unavailable. */
   private lockFile(path: string, flags: string): boolean {
     const descriptor = openSync(join(this.root, path), flags, 0o600);
     this.descriptors.push(descriptor);
@@ -75,7 +76,7 @@ function heldError(root: string, holder: string): ConfigError {
 
 interface Holder {
   readonly pid: number;
-  /** Clock ticks from the machine's start to the process's; empty where the system does not tell. */
+  /** The process start time in clock ticks since boot, or empty if the OS does not provide it. */
   readonly started: string;
 }
 
@@ -96,17 +97,18 @@ function ownProcess(): Holder {
   return { pid: process.pid, started: startOf(process.pid) ?? '' };
 }
 
-/** A process id is given out again: the time of its start tells whether it is the same one. */
+/** Compares start times as well, because pids are reused. */
 function isRunning({ pid, started }: Holder): boolean {
   const now = startOf(pid);
   return pid !== process.pid && now !== null && (started === '' || now === '' || now === started);
 }
 
-/** Null: no such process. */
+/** Returns null if the process does not exist. */
 function startOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // Behind the name in brackets, which may hold anything, the 20th.
+    // `starttime` is the 20th field after the command name, which is in parentheses and may contain any
+    // character.
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
   } catch {
     try {

@@ -1,17 +1,19 @@
 /**
- * Real directories as the core's `Disk`: one that a member runs on, and one that is only looked at.
+ * Implements the core's `Disk` on a real directory, in a writable and a read-only variant.
  *
- * A member writes without waiting, asks for syncs, and is told when they are done. What must hold:
+ * A member writes without blocking, requests syncs and is notified when they complete. The invariants are:
  *
- * - The log's files have a queue of syncs, and all else has another: only a new file of the log waits for the backend. In each, completions come in the order in
- *   which the syncs were asked for, and never from within a call.
- * - In each, one sync runs at a time. The kernel tells of a failed write-back once: of two syncs of a file, one would report success for lost bytes.
- * - After a failed sync all later ones of the file fail: the kernel may have dropped what it could not write.
+ * - WAL files have one sync queue and all other files share another, so only a new WAL segment waits for the
+ *   backend. Within a queue, syncs complete in request order, and always asynchronously.
+ * - Each queue runs one sync at a time. The kernel reports a failed write-back only once, so a concurrent
+ *   sync of the same file could report success for lost data.
+ * - After a sync fails, all later syncs of that file fail, because the kernel may have dropped the dirty
+ *   pages.
  *
- * Syncs of one file that wait next to each other are done as one, which covers all that was written before it begins:
+ * Adjacent queued syncs of the same file are merged into one, which covers every write made before it starts:
  *
- *     asked for    a1  a2  a3  b4  a5
- *     done         a1, then a2 and a3 as one, then b4, then a5
+ *     requested   a1  a2  a3  b4  a5
+ *     performed   a1, then a2 and a3 as one, then b4, then a5
  */
 import {
   closeSync,
@@ -42,15 +44,16 @@ import {
 } from '../../ports.ts';
 import { walDirectory } from '../../server/boot.ts';
 
-/** Only the member's user may look at its data (etcd: 0700 and 0600). */
+/** As in etcd, only the owner can access the data. */
 const directoryMode = 0o700;
 const fileMode = 0o600;
-/** Files that need no sync are kept open up to this many: the log's last, the database, and a snapshot on its way. */
+/** Above this many open files, those with no pending sync are closed, least recently used first. */
 const openFilesMax = 16;
 
 /**
- * A member's data directory. Writes go to the operating system's page cache at once; syncs run in Node's thread pool. Only reads throw: errors
- * of writes come with the file's next sync, those of names with the next sync of a directory.
+ * A member's data directory. Writes go straight to the OS page cache, and syncs run in Node's thread pool.
+ * Only reads throw. A write error is reported by the file's next sync. An error from a rename, remove or
+ * mkdir is reported by the next directory sync.
  */
 export class DirectoryDisk implements Disk {
   readonly root: string;
@@ -64,7 +67,7 @@ export class DirectoryDisk implements Disk {
   private readonly openErrors = new Map<string, DiskErrorCode>();
   private nameError: DiskErrorCode | null = null;
 
-  /** The directory must exist. `onDisk` is told of completed syncs. */
+  /** `root` must exist. `onDisk` is called for each completed sync. */
   constructor(
     root: string,
     onDisk: (token: Token, error: DiskErrorCode | null) => void,
@@ -83,7 +86,7 @@ export class DirectoryDisk implements Disk {
     this.open(path, constants.O_RDWR)?.truncate(sizeBytes);
   }
 
-  /** The open file, or null: then the next sync of the path reports why. */
+  /** Returns null if the file cannot be opened. The next sync of the path then reports the error. */
   private open(path: string, flags: number): OpenFile | null {
     const known = this.files.get(path);
     if (known !== undefined) {
@@ -105,7 +108,7 @@ export class DirectoryDisk implements Disk {
   private closeUnused(): void {
     for (const [path, file] of this.files) {
       if (this.files.size <= openFilesMax) return;
-      if (file.dirty || file.syncsUnderWay > 0) continue;
+      if (file.dirty || file.syncsInFlight > 0) continue;
       this.files.delete(path);
       file.close();
     }
@@ -165,7 +168,7 @@ export class DirectoryDisk implements Disk {
       return;
     }
     file.dirty = false;
-    file.syncsUnderWay++;
+    file.syncsInFlight++;
     const earlier = unopened ?? file.takeWriteError();
     this.queueOf(path).submit(file, (error) => {
       file.syncDone();
@@ -173,7 +176,7 @@ export class DirectoryDisk implements Disk {
     });
   }
 
-  /** Also while the log's folder is being made under another name. */
+  /** The prefix also matches the WAL's temporary directory, which is used while the WAL is created. */
   private queueOf(path: string): SyncQueue {
     return path.startsWith(walDirectory) ? this.logQueue : this.otherQueue;
   }
@@ -187,7 +190,7 @@ export class DirectoryDisk implements Disk {
   syncDirectory(path: string, token: Token): void {
     const earlier = this.nameError;
     this.nameError = null;
-    // All in one queue: an error of a name is told before any later name is called durable.
+    // Directory syncs share one queue, so an error is reported before any later change is declared durable.
     const target = directorySync(pathInside(this.root, path), this.calls);
     this.otherQueue.submit(target, (error) => this.onDisk(token, earlier ?? error));
   }
@@ -204,17 +207,17 @@ export class DirectoryDisk implements Disk {
     return namesIn(this.root, path);
   }
 
-  /** Waits for the syncs under way, closes every file, calls back. The disk must not be used any more. */
+  /** Waits for pending syncs, closes every file and calls `done`. The disk must not be used afterwards. */
   close(done: () => void): void {
     const busy = [this.logQueue, this.otherQueue].find(({ isIdle }) => !isIdle);
-    // A completion in one may ask for a sync in the other.
+    // A completion in one queue may request a sync in the other, so check both again.
     if (busy !== undefined) return busy.whenIdle(() => this.close(done));
     for (const path of this.files.keys()) this.forget(path);
     done();
   }
 }
 
-/** The operating system's syncs, replaceable so that their failures can be tested. */
+/** The OS sync calls. Tests replace them to inject failures. */
 export interface SyncCalls {
   fdatasync(descriptor: number, done: (error: NodeJS.ErrnoException | null) => void): void;
   fsync(descriptor: number, done: (error: NodeJS.ErrnoException | null) => void): void;
@@ -223,19 +226,19 @@ export interface SyncCalls {
 export const systemCalls: SyncCalls = { fdatasync, fsync };
 
 /**
- * A file that is written to. It stays open from the first write to the sync that covers it: the kernel reports a failed write-back
- * only to who had the file open.
+ * A file open for writing. It stays open from the first write until the sync that covers it, because the
+ * kernel reports a failed write-back only to descriptors that were open at the time.
  */
 class OpenFile implements SyncTarget {
-  /** Not all that was written has been submitted to a sync. */
+  /** Whether the file has writes for which no sync was requested yet. */
   dirty = false;
   /** Syncs submitted and not completed. */
-  syncsUnderWay = 0;
+  syncsInFlight = 0;
   private readonly descriptor: number;
   private readonly calls: SyncCalls;
-  /** Of a write, for the next sync to report. */
+  /** A write error for the next sync to report. */
   private writeError: DiskErrorCode | null = null;
-  /** A sync has failed: the kernel may have dropped the pages, so no later sync can be believed. */
+  /** The error of a failed sync. The kernel may have dropped the pages, so no later sync can be trusted. */
   private failed: DiskErrorCode | null = null;
   private closing = false;
 
@@ -265,7 +268,7 @@ class OpenFile implements SyncTarget {
     }
   }
 
-  /** The error of the writes since the last call. */
+  /** Returns and clears the first write error since the last call. */
   takeWriteError(): DiskErrorCode | null {
     const error = this.writeError;
     this.writeError = null;
@@ -284,19 +287,19 @@ class OpenFile implements SyncTarget {
   }
 
   syncDone(): void {
-    this.syncsUnderWay--;
-    if (this.closing && this.syncsUnderWay === 0) closeSync(this.descriptor);
+    this.syncsInFlight--;
+    if (this.closing && this.syncsInFlight === 0) closeSync(this.descriptor);
   }
 
-  /** Closes the file, or lets the last sync do it. */
+  /** Closes the file now, or after its last pending sync. */
   close(): void {
     if (this.closing) return;
     this.closing = true;
-    if (this.syncsUnderWay === 0) closeSync(this.descriptor);
+    if (this.syncsInFlight === 0) closeSync(this.descriptor);
   }
 }
 
-/** One sync of a directory's names. */
+/** Returns a target that syncs a directory's entries. */
 function directorySync(path: string, calls: SyncCalls): SyncTarget {
   return {
     sync(done) {
@@ -315,38 +318,38 @@ function directorySync(path: string, calls: SyncCalls): SyncTarget {
   };
 }
 
-/** Stands for a file that could not be opened. */
+/** A placeholder for a file that could not be opened. */
 const noFile: SyncTarget = { sync: (done) => void setImmediate(done, null) };
 
 type SyncDone = (error: DiskErrorCode | null) => void;
 
-/** What can be synced: an open file or a directory. */
+/** An open file or a directory. */
 interface SyncTarget {
-  /** Starts the operating system's sync; `done` comes later, never from within the call. */
+  /** Starts the OS sync. `done` is always called asynchronously. */
   sync(done: SyncDone): void;
 }
 
-interface Waiting {
+interface PendingSync {
   readonly target: SyncTarget;
   readonly done: SyncDone;
 }
 
-/** Syncs one at a time, in the order of submission; neighbours of one target are done as one. */
+/** Runs syncs one at a time in submission order, merging adjacent syncs of the same target. */
 class SyncQueue {
-  private readonly waiting: Waiting[] = [];
-  private underWay = false;
+  private readonly waiting: PendingSync[] = [];
+  private isSyncing = false;
   private readonly idleListeners: (() => void)[] = [];
 
   submit(target: SyncTarget, done: SyncDone): void {
     this.waiting.push({ target, done });
-    if (!this.underWay) this.start();
+    if (!this.isSyncing) this.start();
   }
 
   get isIdle(): boolean {
-    return !this.underWay;
+    return !this.isSyncing;
   }
 
-  /** Calls back when the syncs that are under way have ended. */
+  /** Calls `listener` when the queue next becomes empty. */
   whenIdle(listener: () => void): void {
     this.idleListeners.push(listener);
   }
@@ -359,17 +362,17 @@ class SyncQueue {
     }
     const other = this.waiting.findIndex(({ target }) => target !== first.target);
     const count = other < 0 ? this.waiting.length : other;
-    this.underWay = true;
+    this.isSyncing = true;
     first.target.sync((error) => {
-      // Still under way while they are told: what that submits must wait for its turn.
+      // Stay busy during the callbacks, so that the syncs they submit are queued.
       for (const { done } of this.waiting.splice(0, count)) done(error);
-      this.underWay = false;
+      this.isSyncing = false;
       this.start();
     });
   }
 }
 
-/** A real directory that is only looked at: whatever would change it throws DiskError with EROFS. */
+/** A read-only view of a real directory. Every mutation throws DiskError with EROFS. */
 export class ReadOnlyDisk implements Disk {
   readonly root: string;
 
@@ -426,7 +429,7 @@ function refuse(path: string, what: string): never {
 const blockBytes = 1024 * 1024;
 const zeroBlock = Buffer.alloc(blockBytes);
 
-/** The real path of a port's path. Throws DiskError if it would lead out of the directory. */
+/** Resolves `path` against `root`. Throws DiskError if it would escape the directory. */
 function pathInside(root: string, path: string): string {
   const parts = path.split('/');
   if (path.startsWith('/') || path.includes('\0') || parts.includes('..')) {
@@ -435,7 +438,7 @@ function pathInside(root: string, path: string): string {
   return join(root, ...parts);
 }
 
-/** The port's code for an error of the operating system; what has none of its own is an input/output error. */
+/** Maps an OS error to a `DiskErrorCode`. Unknown errors become EIO. */
 function diskErrorCode(error: unknown): DiskErrorCode {
   const code = error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
   if (code === 'ENOENT' || code === 'ENOTDIR') return 'ENOENT';
@@ -445,8 +448,8 @@ function diskErrorCode(error: unknown): DiskErrorCode {
 }
 
 /**
- * Reads a part of a file, fewer bytes at its end. A log's file is 64 MB of which most are zeros: those blocks are never touched in
- * the result, so they take no memory. Throws DiskError.
+ * Reads part of a file, stopping early at EOF. A 64 MB WAL segment is mostly zeros. Zero blocks are never
+ * written to the result, so they use no physical memory. Throws DiskError.
  */
 function readPart(root: string, path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
   let descriptor = -1;
@@ -469,7 +472,7 @@ function readBlocks(descriptor: number, start: number, length: number): Uint8Arr
   while (at < length) {
     const wanted = Math.min(block.length, length - at);
     const got = readSync(descriptor, block, 0, wanted, start + at);
-    // Somebody cut the file off meanwhile.
+    // The file was truncated during the read.
     if (got === 0) return bytes.subarray(0, at);
     if (block.compare(zeroBlock, 0, got, 0, got) !== 0) bytes.set(block.subarray(0, got), at);
     at += got;
@@ -483,7 +486,7 @@ function fileSize(root: string, path: string): number {
   return found?.isFile() === true ? found.size : -1;
 }
 
-/** Names in byte order; empty if there is no such directory. Throws DiskError. */
+/** Lists a directory in byte order. Returns an empty list if it does not exist. Throws DiskError. */
 function namesIn(root: string, path: string): readonly string[] {
   try {
     return readdirSync(pathInside(root, path)).sort(compareStrings);

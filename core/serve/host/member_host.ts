@@ -1,10 +1,11 @@
 /**
- * A member on a real machine. The core takes one input at a time and never waits; whatever happens on the machine becomes such an input:
+ * Runs a member on a real machine. The core handles one input at a time and never blocks. Every event on the
+ * machine becomes such an input:
  *
- *     timer, completed sync, message of a member, request of a client  ->  InputQueue  ->  Member  ->  disk, network, answers
+ *     timer, sync completion, peer message, request -> InputQueue -> Member -> disk, network, responses
  *
- * While an input is handled nothing else happens: no heartbeat, no answer. When many wait, they are handled in slices of 10 ms, between which
- * timers, disk and connections get their turn. Whoever asks is answered, at the latest when the member ends.
+ * Nothing else runs while an input is handled, not even heartbeats. A backlog is handled in 10 ms slices, so
+ * that timers and I/O can run in between. Every request gets a response, at the latest when the member stops.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,63 +20,63 @@ import { requestId } from '../../base/ids.ts';
 import type { Clock, DiskErrorCode, Log, Random, StreamId } from '../../ports.ts';
 import { type Message, messageTypeName, type SnapMessage } from '../../raft/message.ts';
 import { ApplyError } from '../../server/apply.ts';
-import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
+import { responseSizeBytes, isKvResponse } from '../../server/apply_kv.ts';
 import { dbPath } from '../../server/boot.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { Member } from '../../server/member.ts';
 import type { MemberObserver, RecoveryFacts } from '../../server/observer.ts';
-import { MarkedSyncs, type PeerAnswer, Timer, type V2Answer } from '../../server/ports.ts';
+import { MarkedSyncs, type PeerResponse, Timer, type V2Result } from '../../server/ports.ts';
 import type { MemberState } from '../../server/state.ts';
 import type { TokenProvider } from '../../store/auth/tokens.ts';
-import { type ReadV2, readV2, type V2Request } from '../../store/v2/request.ts';
+import { type V2ReadResult, readV2, type V2Request } from '../../store/v2/request.ts';
 import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { RequestFailure } from '../config/errors.ts';
-import { noteUnapplied } from '../config/member_config.ts';
+import { recordApplyFailure } from '../config/member_config.ts';
 import type { Passwords } from '../security/passwords.ts';
-import { asMember, FewLines, placedReason, toStranger } from '../security/strangers.ts';
+import { asMember, DeduplicatingLog, describeErrorWithLocation, bindToConnection } from '../security/fault_isolation.ts';
 import { Backup, backupRefusal } from './backup.ts';
 import { DirectoryDisk } from './disk.ts';
 import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink } from './network.ts';
 import { ResponseScheduler, UnreadResponses } from './responses.ts';
 import { clockOffsetNs, RealClock } from './ports.ts';
 
-/** Answers of a watch stream that may wait in its connection. */
-export const watchWindowAnswers = 32;
-/** No question has it. */
+/** The number of responses that a watch stream may have buffered in its connection. */
+export const watchWindowResponses = 32;
+/** A token that no peer call uses. */
 const noToken = -1;
 
-interface BegunSync {
+interface StartedSync {
   readonly path: string;
   readonly atMs: number;
 }
 
-interface MemberHostParts {
+interface MemberHostOptions {
   readonly directory: string;
   readonly random: Random;
   readonly log: Log;
   readonly peers: PeerTransport;
-  /** Told of each completed sync and the seconds that it took. */
+  /** Called with the duration of each completed sync. */
   readonly onSync: (path: string, seconds: number) => void;
-  /** The member can't go on; nothing is answered any more. */
+  /** Called when the member fails and stops serving. */
   readonly onFailed: (reason: string) => void;
-  /** Made when the clock is there: tokens expire by it. */
+  /** Creates the token provider, which needs the host's clock to expire tokens. */
   readonly tokens: (clock: RealClock) => TokenProvider;
   readonly passwords: Passwords;
-  readonly figures: RequestFigures;
+  readonly metrics: RequestMetrics;
 }
 
-/** One client's watch stream, as its connection sees it. */
+/** A connection's handle to one watch stream. */
 interface OpenedWatch {
   request(request: WatchRequest): void;
-  /** The connection has room for `count` more answers. */
+  /** Reports that the connection has room for `count` more responses. */
   taken(count: number): void;
   close(): void;
 }
 
-/** A member, as its endpoints see it. */
+/** The parts of a member that the endpoints use. */
 export interface ServedMember extends Pick<
   MemberHost,
-  | 'figures'
+  | 'metrics'
   | 'scheduler'
   | 'unread'
   | 'requestsWaiting'
@@ -90,13 +91,13 @@ export interface ServedMember extends Pick<
     readonly ids: Pick<MemberConfig['ids'], 'foreign'>;
   };
   readonly clock: Pick<Clock, 'wallNs'>;
-  /** Null while the member reads its disk. */
+  /** Null while the member is recovering from disk. */
   readonly state: ServedState | null;
-  /** Reads or watches the member's own v2 store. Null while it reads its disk. */
+  /** Reads or watches the local v2 store. Returns null while the member is recovering from disk. */
   readV2(
     request: V2Request,
   ):
-    | Exclude<ReadV2, { kind: 'watcher' }>
+    | Exclude<V2ReadResult, { kind: 'watcher' }>
     | { readonly kind: 'watcher'; readonly watcher: ServedV2Watcher }
     | null;
   backup(token: ByteString | undefined): Promise<Pick<Backup, 'sizeBytes' | 'read' | 'close'>>;
@@ -121,21 +122,21 @@ export class MemberHost {
   readonly unread = new UnreadResponses(isMemoryLow);
   readonly clock: RealClock;
   readonly member: Member;
-  private readonly parts: MemberHostParts;
+  private readonly parts: MemberHostOptions;
   readonly config: MemberConfig;
   private readonly inputs = new InputQueue();
-  private readonly answers = new AnswerQueue();
+  private readonly responses = new ResponseQueue();
   private readonly observer: MemberLog;
   private readonly network: NodeNetwork;
   private readonly disk: DirectoryDisk;
-  private readonly timed: MarkedSyncs<BegunSync>;
-  private readonly doubts: FewLines;
+  private readonly timed: MarkedSyncs<StartedSync>;
+  private readonly rejectionLog: DeduplicatingLog;
   private lastRequest = 0;
   private lastStream = 0;
   private ended = false;
   private readonly stopListeners: (() => void)[] = [];
 
-  constructor(config: MemberConfig, parts: MemberHostParts) {
+  constructor(config: MemberConfig, parts: MemberHostOptions) {
     this.config = config;
     this.parts = parts;
     mkdirSync(parts.directory, { recursive: true, mode: 0o700 });
@@ -147,12 +148,15 @@ export class MemberHost {
     const { clock, network, timed: disk } = this;
     const { random, log, passwords: hasher } = parts;
     const ports = { clock, network, disk, random, log };
-    this.doubts = new FewLines(log);
+    this.rejectionLog = new DeduplicatingLog(log);
     this.observer = new MemberLog(log, () => parts.peers.onMembers?.());
     this.member = new Member(config, ports, this.observer, { tokens: parts.tokens(clock), hasher });
   }
 
-  /** Handles one input of the member, unless the host has ended; then sees whether the member has failed. */
+  /**
+   * Queues one input and, after it runs, checks whether the member has failed or stopped. Does nothing once
+   * the host has ended.
+   */
   private put(input: () => void): void {
     this.inputs.put(() => {
       if (this.ended) return;
@@ -173,46 +177,46 @@ export class MemberHost {
     this.put(() => this.member.onDisk(token, error));
   }
 
-  /** Reads the disk and takes part. The member may have failed afterwards: `member.failed`. */
+  /** Recovers from disk and starts the peer transport. Check `member.failed` afterwards. */
   async start(): Promise<void> {
     const { peers } = this.parts;
     this.put(() => this.member.start());
     await peers.start({
-      onMessage: (message) => this.put(() => this.hear(message)),
+      onMessage: (message) => this.put(() => this.onPeerMessage(message)),
       receiveSnapshot: (message) => this.receiveSnapshot(message),
       onSnapshotSent: (to, delivered) => this.put(() => this.member.onSnapshotSent(to, delivered)),
       onPeerCall: (id, from, call) => this.put(() => this.member.onPeerCall(id, from, call)),
-      onPeerAnswer: (token, answer) => this.put(() => this.member.onPeerAnswer(token, answer)),
+      onPeerResponse: (token, reply) => this.put(() => this.member.onPeerResponse(token, reply)),
       onUnreachable: (member) => this.report({ kind: 'unreachable', member }),
       onRemoved: () => this.report({ kind: 'removed' }),
       membership: () => this.member.state?.membership ?? null,
     });
   }
 
-  private hear(message: Message): void {
-    const untruth = this.member.untruthOf(message);
-    if (untruth === null) this.member.onMessage(message);
+  private onPeerMessage(message: Message): void {
+    const invalidReason = this.member.invalidMessageReason(message);
+    if (invalidReason === null) this.member.onMessage(message);
     else
-      this.doubts.line(
+      this.rejectionLog.line(
         'warning',
-        `raft: refused a ${messageTypeName(message.type)} that can't be true: ${untruth}`,
+        `raft: rejected an invalid ${messageTypeName(message.type)}: ${invalidReason}`,
       );
   }
 
-  /** The pieces go to the disk at once: they are no inputs of the member. */
+  /** Snapshot chunks bypass the input queue and go straight to disk. */
   private receiveSnapshot(message: SnapMessage): SnapshotReceipt | null {
-    const untruth = this.member.untruthOf(message);
-    if (untruth !== null)
-      this.doubts.line('warning', `raft: refused a snapshot that can't be true: ${untruth}`);
-    const receipt = this.ended || untruth !== null ? null : this.member.receiveSnapshot(message);
+    const invalidReason = this.member.invalidMessageReason(message);
+    if (invalidReason !== null)
+      this.rejectionLog.line('warning', `raft: rejected an invalid snapshot: ${invalidReason}`);
+    const receipt = this.ended || invalidReason !== null ? null : this.member.receiveSnapshot(message);
     if (receipt === null) return null;
     return {
       write: (bytes) => {
         if (!this.ended) receipt.write(bytes);
       },
-      finish: (told) => {
-        const answer = toStranger(told);
-        this.put(() => this.member.onSnapshotReceived(message, receipt, answer));
+      finish: (callback) => {
+        const reply = bindToConnection(callback);
+        this.put(() => this.member.onSnapshotReceived(message, receipt, reply));
       },
       abort: () => {
         if (!this.ended) receipt.abort();
@@ -220,12 +224,12 @@ export class MemberHost {
     };
   }
 
-  /** What the peers' connections say without being asked. */
-  private report(answer: PeerAnswer): void {
-    this.put(() => this.member.onPeerAnswer(noToken, answer));
+  /** Passes a transport event to the member as a peer response that belongs to no call. */
+  private report(reply: PeerResponse): void {
+    this.put(() => this.member.onPeerResponse(noToken, reply));
   }
 
-  /** Lets time pass for raft up to one tick before an election (etcd --initial-election-tick-advance). */
+  /** Fast-forwards Raft to one tick before the election timeout (--initial-election-tick-advance). */
   advanceElection(): void {
     this.put(() => {
       this.clock.ignoresTimers = true;
@@ -234,12 +238,12 @@ export class MemberHost {
     });
   }
 
-  /** The state, to be looked at; null while the disk is being read. */
+  /** The member's state, for reading only. Null while the member is recovering from disk. */
   get state(): MemberState | null {
     return this.member.state;
   }
 
-  /** Requests without an answer so far. */
+  /** The number of requests that have no response yet. */
   get requestsWaiting(): number {
     return this.network.requests.size + this.network.v2Requests.size;
   }
@@ -248,13 +252,13 @@ export class MemberHost {
     return this.network.streams.size;
   }
 
-  /** The member has stopped or failed. */
+  /** Whether the member has stopped or failed. */
   get isOver(): boolean {
     return this.ended;
   }
 
-  get figures(): RequestFigures {
-    return this.parts.figures;
+  get metrics(): RequestMetrics {
+    return this.parts.metrics;
   }
 
   get log(): Log {
@@ -263,7 +267,7 @@ export class MemberHost {
 
   // --- requests
 
-  /** Whoever asks is always answered, at the latest when the member's own time is up. */
+  /** Always resolves, at the latest when the member's request timeout expires. */
   request(request: ClientRequest, token: ByteString | undefined): Promise<ClientResponse> {
     return new Promise((resolve) => this.call(request, token, resolve));
   }
@@ -271,37 +275,37 @@ export class MemberHost {
   call(
     request: ClientRequest,
     token: ByteString | undefined,
-    answer: (response: ClientResponse) => void,
+    reply: (response: ClientResponse) => void,
   ): void {
-    const told = toStranger(answer);
+    const callback = bindToConnection(reply);
     this.parts.passwords.prepare(
       request,
       (whenDone) => this.submit(request, token, whenDone),
-      (response) => this.answers.put(response, told),
+      (response) => this.responses.put(response, callback),
     );
   }
 
   private submit(
     request: ClientRequest,
     token: ByteString | undefined,
-    answer: (response: ClientResponse) => void,
+    reply: (response: ClientResponse) => void,
   ): void {
     if (this.ended) {
-      answer(errors.stopped);
+      reply(errors.stopped);
       return;
     }
     const id = requestId(++this.lastRequest);
-    const count = this.parts.figures.begin(request);
-    const told = toStranger(answer);
+    const count = this.parts.metrics.begin(request);
+    const callback = bindToConnection(reply);
     this.network.requests.set(id, (response) => {
       count(response);
-      told(response);
+      callback(response);
     });
     this.put(() => this.member.onRequest(id, request, token));
   }
 
-  /** A write of the v2 API, or a read that goes through the log. */
-  requestV2(request: V2Request): Promise<V2Answer> {
+  /** Submits a v2 write or quorum read. */
+  requestV2(request: V2Request): Promise<V2Result> {
     return new Promise((resolve) => {
       if (this.ended) {
         resolve({ kind: 'refused', reason: errors.stopped });
@@ -313,7 +317,7 @@ export class MemberHost {
     });
   }
 
-  readV2(request: V2Request): ReadV2 | null {
+  readV2(request: V2Request): V2ReadResult | null {
     return this.state === null ? null : readV2(this.state.v2, request, this.clock.wallNs());
   }
 
@@ -321,10 +325,10 @@ export class MemberHost {
     const stream: StreamId = ++this.lastStream;
     const { network, member } = this;
     network.streams.set(stream, {
-      onAnswer: toStranger((response) => sink.onAnswer(response)),
-      onClosed: toStranger((reason) => sink.onClosed(reason)),
+      onResponse: bindToConnection((response) => sink.onResponse(response)),
+      onClosed: bindToConnection((reason) => sink.onClosed(reason)),
     });
-    this.put(() => member.onWatchOpen(stream, watchWindowAnswers, token));
+    this.put(() => member.onWatchOpen(stream, watchWindowResponses, token));
     if (this.ended) network.closeWatch(stream, errors.stopped.message);
     return {
       request: (request) => this.put(() => member.onWatchRequest(stream, request)),
@@ -336,7 +340,7 @@ export class MemberHost {
     };
   }
 
-  /** A database file of the state as it is now. Rejects with RequestFailure if the owner of this token may not have it. */
+  /** Opens a backup of the current state. Rejects with RequestFailure if the token lacks permission. */
   async backup(token: ByteString | undefined): Promise<Backup> {
     const refusal = await this.turn((state) => backupRefusal(state, token, this.clock.nowNs()));
     if (refusal !== null) throw new RequestFailure(refusal);
@@ -346,7 +350,9 @@ export class MemberHost {
     });
   }
 
-  /** Looks at the state between two inputs. Rejects with RequestFailure when there is none, or not any more. */
+  /**
+   * Runs `work` between two inputs. Rejects with RequestFailure if the member is not ready or has stopped.
+   */
   private turn<Result>(work: (state: MemberState) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.inputs.put(() => {
@@ -361,9 +367,12 @@ export class MemberHost {
     });
   }
 
-  // --- the end
+  // --- shutdown
 
-  /** The clean stop: resolves when everything is durable and the files are closed, also of a member that had failed. */
+  /**
+   * Stops the member gracefully. Resolves when pending syncs are done and the files are closed, even if the
+   * member had failed.
+   */
   stop(): Promise<void> {
     return new Promise((resolve) => {
       this.stopListeners.push(resolve);
@@ -372,14 +381,14 @@ export class MemberHost {
     });
   }
 
-  /** An error of the member's own that nothing in it has caught. */
+  /** Fails the member because of an uncaught internal error. */
   fail(error: unknown): void {
     if (this.ended) return;
     if (error instanceof ApplyError) {
-      noteUnapplied(this.parts.directory, error.index);
-      const way = `to start past it: --skip-entry=${error.index} (docs/how-to/serve.md)`;
-      this.observer.onFailed(`${error.message}; ${way}`);
-    } else this.observer.onFailed(`the member can't go on after an error of its own: ${placedReason(error)}`);
+      recordApplyFailure(this.parts.directory, error.index);
+      const hint = `to skip this entry, restart with --skip-entry=${error.index} (docs/how-to/serve.md)`;
+      this.observer.onFailed(`${error.message}; ${hint}`);
+    } else this.observer.onFailed(`the member stopped after an internal error: ${describeErrorWithLocation(error)}`);
     this.end();
   }
 
@@ -390,14 +399,16 @@ export class MemberHost {
 
   private end(): void {
     this.ended = true;
-    this.answerAll();
+    this.failPending();
     this.parts.onFailed(this.observer.failure);
   }
 
-  /** Nobody is to wait for a member that is gone. */
-  private answerAll(): void {
+  /**
+   * Fails all pending requests and closes all watch streams, so that no client waits for a stopped member.
+   */
+  private failPending(): void {
     for (const id of this.network.requests.keys()) this.network.respond(id, errors.stopped);
-    this.answers.flush();
+    this.responses.flush();
     for (const id of this.network.v2Requests.keys())
       this.network.respondV2(id, { kind: 'refused', reason: errors.stopped });
     for (const id of this.network.streams.keys()) this.network.closeWatch(id, errors.stopped.message);
@@ -406,7 +417,7 @@ export class MemberHost {
   private close(): void {
     this.clock.stop();
     this.parts.passwords.close();
-    this.answerAll();
+    this.failPending();
     void this.parts.peers.stop().then(() =>
       this.disk.close(() => {
         for (const listener of this.stopListeners.splice(0)) listener();
@@ -415,19 +426,19 @@ export class MemberHost {
   }
 }
 
-/** The longest that inputs are handled without letting anything else in: a tenth of a tick. */
+/** The longest time to handle inputs before yielding to the event loop: a tenth of the default tick. */
 const sliceMs = 10;
 
 /**
- * A member's inputs, one at a time and in order: what comes while one is being handled, such as an answer that frees a stream at
- * once, waits until that is done. Many of them are handled in slices, so that timers, disk and connections get their turn.
+ * Runs a member's inputs one at a time, in order. An input submitted during another input waits for it to
+ * finish. A backlog runs in time slices so that timers and I/O are not starved.
  */
 export class InputQueue {
   private readonly waiting: (() => void)[] = [];
   private isBusy = false;
   private isPostponed = false;
 
-  /** Handles the input now, or after those that came before. */
+  /** Runs the input now if the queue is idle, or else after the earlier inputs. */
   put(input: () => void): void {
     if (this.isBusy || this.isPostponed) {
       this.waiting.push(input);
@@ -460,52 +471,59 @@ export class InputQueue {
   }
 }
 
-const answersPerTurn = 4;
-const waitingAnswerBytesMax = 4096;
+const responsesPerTurn = 4;
+const queuedResponseBytesMax = 4096;
 
-/** A large answer does not wait: only its face knows whether there is room for it (`UnreadResponses`). */
+/**
+ * Large responses are never queued, because only the endpoint knows whether there is memory for them
+ * (`UnreadResponses`).
+ */
 function mayWait(response: ClientResponse): boolean {
-  return isOfKeys(response) && answerBytes(response) <= waitingAnswerBytesMax;
+  return isKvResponse(response) && responseSizeBytes(response) <= queuedResponseBytesMax;
 }
 
 /**
- * Answers leave a few in each turn of the event loop. One sync ends many writes at once, and Node sends nothing before a turn is over: their
- * clients would wait for the last of them, ask again all together, and so take turns with the member instead of working beside it.
- * Where turns are long, more leave in each: all that have waited for a slice.
+ * Releases a few responses per event loop turn.
+ *
+ * One sync completes many writes at once, and Node sends nothing until the turn ends. Without this queue, all
+ * clients would get their responses together and send their next requests together. The clients and the
+ * member would then alternate instead of working in parallel.
+ *
+ * A response that has waited for `sliceMs` is released in the next turn regardless of the limit.
  */
-export class AnswerQueue {
-  private readonly waiting: { readonly answer: () => void; readonly sinceMs: number }[] = [];
+export class ResponseQueue {
+  private readonly waiting: { readonly reply: () => void; readonly sinceMs: number }[] = [];
   private countInTurn = 0;
 
-  /** Tells it now, or after those that came before. `tell` must not throw. */
-  put(response: ClientResponse, tell: (response: ClientResponse) => void): void {
-    const answer = (): void => tell(response);
-    const hasRoom = this.countInTurn < answersPerTurn && this.waiting.length === 0;
-    if (hasRoom || !mayWait(response)) this.give(answer);
-    else this.waiting.push({ answer, sinceMs: performance.now() });
+  /** Delivers the response now, or after the earlier responses. `deliver` must not throw. */
+  put(response: ClientResponse, deliver: (response: ClientResponse) => void): void {
+    const reply = (): void => deliver(response);
+    const hasRoom = this.countInTurn < responsesPerTurn && this.waiting.length === 0;
+    if (hasRoom || !mayWait(response)) this.release(reply);
+    else this.waiting.push({ reply, sinceMs: performance.now() });
   }
 
-  /** All that wait, now. */
+  /** Delivers all queued responses now. */
   flush(): void {
-    for (const { answer } of this.waiting.splice(0)) answer();
+    for (const { reply } of this.waiting.splice(0)) reply();
   }
 
-  private give(answer: () => void): void {
+  private release(reply: () => void): void {
     if (this.countInTurn++ === 0) asMember(() => setImmediate(() => this.nextTurn()));
-    answer();
+    reply();
   }
 
   private nextTurn(): void {
     this.countInTurn = 0;
     const dueMs = performance.now() - sliceMs;
     const overdue = this.waiting.findLastIndex(({ sinceMs }) => sinceMs <= dueMs) + 1;
-    for (const { answer } of this.waiting.splice(0, Math.max(answersPerTurn, overdue))) this.give(answer);
+    for (const { reply } of this.waiting.splice(0, Math.max(responsesPerTurn, overdue))) this.release(reply);
   }
 }
 
-/** Says in the log what a person wants to know of a member's life, and keeps why it ended. */
+/** Logs the member's lifecycle events and records why it failed. */
 class MemberLog implements MemberObserver {
-  /** Why the member can't go on; empty as long as it can. */
+  /** The reason the member failed, or empty. */
   failure = '';
   private readonly log: Log;
   private readonly whenMembersChange: () => void;
@@ -520,15 +538,15 @@ class MemberLog implements MemberObserver {
   }
 
   onAppend(): void {
-    // Too often for the log.
+    // Too frequent to log.
   }
 
   onApply(): void {
-    // Too often for the log.
+    // Too frequent to log.
   }
 
   onWriteAcknowledged(): void {
-    // Too often for the log.
+    // Too frequent to log.
   }
 
   onSnapshotSaved(index: number): void {
@@ -541,7 +559,7 @@ class MemberLog implements MemberObserver {
 
   onRecovered({ entries, commitIndex, snapshotIndex, cutBytes }: RecoveryFacts): void {
     if (cutBytes > 0)
-      this.log.line('warning', `wal: repaired: ${cutBytes} bytes of a torn tail were cut off`);
+      this.log.line('warning', `wal: repaired: truncated a torn tail of ${cutBytes} bytes`);
     if (commitIndex === 0) return;
     const text = `recovered from snapshot at index ${snapshotIndex} and ${entries.length} entries, commit index ${commitIndex}`;
     this.log.line('info', `etcdserver: ${text}`);
@@ -552,21 +570,21 @@ class MemberLog implements MemberObserver {
   }
 }
 
-/** Whose outcome nobody knows: to etcd these are proposals that failed. */
-const failedTexts: ReadonlySet<string> = new Set([
+/** Errors that leave a write's outcome unknown. etcd counts them as failed proposals. */
+const failedProposalMessages: ReadonlySet<string> = new Set([
   errors.timeout.message,
   errors.timeoutLeaderFailure.message,
   errors.timeoutConnectionLost.message,
   errors.proposalDropped.message,
 ]);
 
-/** Seconds: `count` of them, each twice the one before. */
-function doubled(first: number, count: number): number[] {
+/** Returns `count` exponential histogram buckets in seconds, starting at `first`. */
+function exponentialBuckets(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => Number((first * 2 ** i).toFixed(3)));
 }
 
-/** What the answers of a member tell of its work, under etcd's names. */
-export class RequestFigures {
+/** Metrics derived from the member's responses, with etcd's names. */
+export class RequestMetrics {
   private readonly failed: Counter;
   private readonly byKind: ReadonlyMap<string, Histogram>;
   readonly snapshots: Histogram;
@@ -579,28 +597,28 @@ export class RequestFigures {
       new Counter({ name: `etcd_server_${name}`, help, registers });
     const histogram = (name: string, help: string, buckets: number[]): Histogram =>
       new Histogram({ name: `etcd_${name}_duration_seconds`, help, buckets, registers });
-    this.failed = counter('proposals_failed_total', 'Writes of which nobody knows what became of them.');
-    this.healthy = counter('health_success', 'Questions to /health that were answered with yes.');
-    this.unhealthy = counter('health_failures', 'Questions to /health that were answered with no.');
+    this.failed = counter('proposals_failed_total', 'Number of proposals that timed out or were dropped.');
+    this.healthy = counter('health_success', 'Number of successful health checks.');
+    this.unhealthy = counter('health_failures', 'Number of failed health checks.');
     this.byKind = new Map([
-      ['defragment', histogram('disk_backend_defrag', 'How long defragmentations take.', doubled(0.1, 13))],
-      ['hash', histogram('mvcc_hash', 'How long hashing the database takes.', doubled(0.01, 15))],
-      ['hash_kv', histogram('mvcc_hash_rev', 'How long hashing a revision takes.', doubled(0.01, 15))],
+      ['defragment', histogram('disk_backend_defrag', 'Latency of defragmentation.', exponentialBuckets(0.1, 13))],
+      ['hash', histogram('mvcc_hash', 'Latency of hashing the database.', exponentialBuckets(0.01, 15))],
+      ['hash_kv', histogram('mvcc_hash_rev', 'Latency of hashing the store at a revision.', exponentialBuckets(0.01, 15))],
     ]);
     this.snapshots = histogram(
       'disk_backend_snapshot',
-      'How long clients take snapshots.',
-      doubled(0.01, 17),
+      'Latency of sending a snapshot to a client.',
+      exponentialBuckets(0.01, 17),
     );
   }
 
-  /** Asked for every request: what to call with its answer. */
+  /** Records the start of a request. Returns a callback to invoke with its response. */
   begin({ kind }: ClientRequest): (response: ClientResponse) => void {
     const times = this.byKind.get(kind);
     const startedMs = times === undefined ? 0 : performance.now();
     return (response) => {
       if (response.kind === 'error') {
-        if (failedTexts.has(response.message) && isRaftRequest({ kind } as ClientRequest)) this.failed.inc();
+        if (failedProposalMessages.has(response.message) && isRaftRequest({ kind } as ClientRequest)) this.failed.inc();
       } else times?.observe((performance.now() - startedMs) / 1000);
     };
   }

@@ -1,61 +1,67 @@
 /**
- * What a member sends: answers to whoever waits for them in this process, the rest to other members, through a `PeerTransport`. That is all that
- * a member needs of the others. peers/raft_http.ts is the one that speaks etcd's protocol; `NoPeers` is that of a member that is alone.
+ * Routes a member's output. Client responses go to callbacks in this process, and peer messages go to a
+ * `PeerTransport`. peers/raft_http.ts implements etcd's peer protocol. `NoPeers` is the transport for a
+ * member without peers.
  */
 import type { ClientResponse } from '../../api/rpcs.ts';
 import type { WatchResponse } from '../../api/watch.ts';
 import type { NodeId, RequestId } from '../../base/ids.ts';
 import type { StreamId, Token } from '../../ports.ts';
 import type { Message, SnapMessage } from '../../raft/message.ts';
-import type { EtcdNetwork, MemberProgram, PeerAnswer, PeerCall, V2Answer } from '../../server/ports.ts';
+import type { EtcdNetwork, MemberProgram, PeerResponse, PeerCall, V2Result } from '../../server/ports.ts';
 import type { Membership } from '../../server/state.ts';
 
-/** A snapshot's database on its way to the disk. */
+/** Writes the database of an incoming snapshot to disk. */
 export interface SnapshotReceipt {
   write(bytes: Uint8Array): void;
-  /** All of it is here. `told` hears once, if the member lives so long: null when raft has the snapshot, else why it was not taken. */
+  /**
+   * Call after the last chunk. Unless the member stops first, `done` is called once, with null if Raft
+   * accepted the snapshot or else the reason for rejecting it.
+   */
   finish(done: (refused: string | null) => void): void;
-  /** The rest does not come. */
+  /** Discards a partly received snapshot. */
   abort(): void;
 }
 
-/** What a transport tells the member; each may be called at any time. */
+/** The callbacks from a transport to the member. Each may be called at any time. */
 export interface PeerHandler {
   onMessage(message: Message): void;
-  /** A snapshot's message is here, and its database comes next. Null: the member takes nothing now. */
+  /**
+   * A snapshot message has arrived and its database follows. Returns null if the member cannot accept it now.
+   */
   receiveSnapshot(message: SnapMessage): SnapshotReceipt | null;
   onSnapshotSent(to: NodeId, delivered: boolean): void;
   onPeerCall(id: RequestId, from: NodeId, call: PeerCall): void;
-  /** Null: the peer could not be reached, or did not answer in time. */
-  onPeerAnswer(token: Token, answer: PeerAnswer | null): void;
-  /** The last message to this member was lost. */
+  /** `response` is null if the peer was unreachable or timed out. */
+  onPeerResponse(token: Token, response: PeerResponse | null): void;
+  /** The last message to `to` was lost. */
   onUnreachable(to: NodeId): void;
-  /** Another member, or this one's own log, said that this one was removed. */
+  /** This member has been removed from the cluster, according to a peer or its own log. */
   onRemoved(): void;
-  /** Who is in the cluster, as far as the member has applied; to be looked at. Null while it reads its disk, or when that failed. */
+  /** Returns the applied membership, for reading only. Null during recovery or after recovery failed. */
   membership(): Membership | null;
 }
 
-/** How a member reaches the others. Nothing may be called back from within a call. */
+/** Connects a member to its peers. Implementations must invoke the handler asynchronously. */
 export interface PeerTransport {
-  /** Begins to listen and to connect. Rejects with what a person can mend, such as an address in use. */
+  /** Starts listening and dialing. Rejects on configuration errors, such as an address in use. */
   start(handler: PeerHandler): Promise<void>;
   /** The message may be lost. */
   send(to: NodeId, message: Message): void;
-  /** Ends in `onSnapshotSent`, however it goes. */
+  /** Always results in a call to `onSnapshotSent`. */
   sendSnapshot(to: NodeId, message: Message, database: Uint8Array): void;
-  /** Ends in `onPeerAnswer`, however it goes. */
+  /** Always results in a call to `onPeerResponse`. */
   callPeer(to: NodeId, call: PeerCall, token: Token): void;
-  answerPeer(call: RequestId, answer: PeerAnswer): void;
-  /** The membership is another one. */
+  respondToPeer(call: RequestId, response: PeerResponse): void;
+  /** Called when the membership changes. */
   onMembers?(): void;
-  /** As of `EtcdNetwork`. */
+  /** See `EtcdNetwork.programOf`. */
   programOf?(member: NodeId): MemberProgram;
-  /** Nothing is told any more. */
+  /** Stops the transport. The handler is not called afterwards. */
   stop(): Promise<void>;
 }
 
-/** The transport of a member that is alone: nobody is there. */
+/** The transport for a member without peers. Every peer is unreachable. */
 export class NoPeers implements PeerTransport {
   private handler: PeerHandler | null = null;
 
@@ -65,7 +71,7 @@ export class NoPeers implements PeerTransport {
   }
 
   send(_to: NodeId, _message: Message): void {
-    // Lost, which may happen to every message.
+    // Drop the message. Raft tolerates message loss.
   }
 
   sendSnapshot(to: NodeId, _message: Message, _database: Uint8Array): void {
@@ -73,11 +79,11 @@ export class NoPeers implements PeerTransport {
   }
 
   callPeer(_to: NodeId, _call: PeerCall, token: Token): void {
-    setImmediate(() => this.handler?.onPeerAnswer(token, null));
+    setImmediate(() => this.handler?.onPeerResponse(token, null));
   }
 
-  answerPeer(_call: RequestId, _answer: PeerAnswer): void {
-    // Nobody asks.
+  respondToPeer(_call: RequestId, _response: PeerResponse): void {
+    // There are no peers, so there are no calls to respond to.
   }
 
   stop(): Promise<void> {
@@ -86,16 +92,16 @@ export class NoPeers implements PeerTransport {
   }
 }
 
-/** Whoever reads a watch stream's answers. */
+/** Receives the responses of a watch stream. */
 export interface WatchSink {
-  onAnswer(response: WatchResponse): void;
+  onResponse(response: WatchResponse): void;
   onClosed(reason: string): void;
 }
 
-/** What a member sends: answers to whoever waits for them in this process, the rest to the peers. */
+/** Routes client responses to their callbacks and peer messages to the transport. */
 export class NodeNetwork implements EtcdNetwork {
   readonly requests = new Map<RequestId, (response: ClientResponse) => void>();
-  readonly v2Requests = new Map<RequestId, (answer: V2Answer) => void>();
+  readonly v2Requests = new Map<RequestId, (response: V2Result) => void>();
   readonly streams = new Map<StreamId, WatchSink>();
   private readonly peers: PeerTransport;
 
@@ -115,8 +121,8 @@ export class NodeNetwork implements EtcdNetwork {
     this.peers.callPeer(to, call, token);
   }
 
-  answerPeer(call: RequestId, answer: PeerAnswer): void {
-    this.peers.answerPeer(call, answer);
+  respondToPeer(call: RequestId, response: PeerResponse): void {
+    this.peers.respondToPeer(call, response);
   }
 
   programOf(member: NodeId): MemberProgram {
@@ -129,14 +135,14 @@ export class NodeNetwork implements EtcdNetwork {
     waiting?.(response);
   }
 
-  respondV2(request: RequestId, answer: V2Answer): void {
+  respondV2(request: RequestId, response: V2Result): void {
     const waiting = this.v2Requests.get(request);
     this.v2Requests.delete(request);
-    waiting?.(answer);
+    waiting?.(response);
   }
 
   sendWatch(stream: StreamId, response: WatchResponse): void {
-    this.streams.get(stream)?.onAnswer(response);
+    this.streams.get(stream)?.onResponse(response);
   }
 
   closeWatch(stream: StreamId, reason: string): void {

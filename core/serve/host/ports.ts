@@ -1,34 +1,38 @@
-/** The machine's clock, randomness, log and copying as the core's ports. (The disk is in disk.ts, the network in network.ts.) */
+/**
+ * Real implementations of the core's clock, randomness, log and byte-copy ports. See also disk.ts and
+ * network.ts.
+ */
 import { randomInt } from 'node:crypto';
 import type { LongCopies } from '../../base/bytes.ts';
 import type { NodeIdTable } from '../../base/ids.ts';
 import { nsPerMs } from '../../limits.ts';
 import type { Clock, Log, LogLevel, Random, Token } from '../../ports.ts';
-import type { LogForm } from '../config/serve_config.ts';
+import type { LogFormat } from '../config/serve_config.ts';
 
-/** Node takes longer delays for 1 ms. */
+/** Node treats longer delays as 1 ms. */
 const delayMsMax = 2 ** 31 - 1;
 
 /**
- * The clock's origin is the time of day, cut to this: 26 days. So the ids that a member makes from its clock (of proposals, of leases)
- * are other ones after a restart, and there are 78 days until the count of nanoseconds is no longer exact to the last one.
+ * The monotonic clock starts at the wall time modulo this value (26 days). Proposal and lease ids derive from
+ * the clock, so they differ after a restart. At least 78 days remain before the count loses nanosecond
+ * precision.
  */
 const originNs = 2n ** 51n;
 
 /**
- * How far a member's clock is off the others', by its id: ids made from clocks in the same moment must differ, and of the member itself
- * only a few bits fit into them.
+ * Returns a clock offset derived from the member id. Clock-based ids have room for only a few bits of the
+ * member id, so the offset keeps ids that different members create at the same instant distinct.
  */
 export function clockOffsetNs(member: bigint): number {
   return Number(member % originNs);
 }
 
-/** The machine's clocks: the monotonic one for intervals, the wall clock for what others read. */
+/** The machine's monotonic clock and wall clock. */
 export class RealClock implements Clock {
   private readonly originNs: number;
   private readonly handles = new Set<NodeJS.Timeout>();
   private readonly onTimer: (token: Token) => void;
-  /** Timers that are armed now never come: for ticks that are given out of turn. */
+  /** While true, `armTimer` does nothing. Used while fast-forwarding ticks. */
   ignoresTimers = false;
 
   /** `offsetNs` is added to the time. */
@@ -55,7 +59,7 @@ export class RealClock implements Clock {
     this.handles.add(handle);
   }
 
-  /** No timer comes any more. */
+  /** Cancels all timers and ignores new ones. */
   stop(): void {
     for (const handle of this.handles) clearTimeout(handle);
     this.handles.clear();
@@ -63,7 +67,7 @@ export class RealClock implements Clock {
   }
 }
 
-/** The operating system's randomness: tokens of users are made from it. */
+/** Cryptographic randomness, as required for auth tokens. */
 export const systemRandom: Random = {
   below: (bound) => randomInt(bound),
 };
@@ -80,13 +84,13 @@ const zapNames: Readonly<Record<LogLevel, string>> = {
 
 interface LineLogOptions {
   readonly level: LogLevel;
-  readonly form: LogForm;
-  /** Members' numbers of this process, which raft's lines name: they are shown as what they stand for. */
+  readonly form: LogFormat;
+  /** Used to replace process-local node numbers in Raft's log lines with the 64-bit member ids. */
   readonly ids: Pick<NodeIdTable, 'entries'>;
   write(line: string): void;
 }
 
-/** Lines with a time and a level, from the given level on. */
+/** Writes timestamped log lines at or above the configured level. */
 export class LineLog implements Log {
   private readonly options: LineLogOptions;
 
@@ -102,16 +106,16 @@ export class LineLog implements Log {
     if (!this.enabled(level)) return;
     const time = new Date().toISOString();
     const { form } = this.options;
-    const shown = this.withForeignIds(text);
+    const message = this.withForeignIds(text);
     if (form === 'zap')
-      this.options.write(`${JSON.stringify({ level: zapNames[level], ts: time, msg: shown })}\n`);
-    else this.options.write(`${time.replace('T', ' ').replace('Z', '')} ${letters[level]} | ${shown}\n`);
+      this.options.write(`${JSON.stringify({ level: zapNames[level], ts: time, msg: message })}\n`);
+    else this.options.write(`${time.replace('T', ' ').replace('Z', '')} ${letters[level]} | ${message}\n`);
   }
 
   private withForeignIds(text: string): string {
     const entries = this.options.ids.entries();
     if (entries.length === 0) return text;
-    // In hexadecimal where raft names a member, in decimal where it lists them.
+    // Raft prints single ids in hexadecimal and lists of ids in decimal.
     const names = new Map(
       entries.flatMap(({ local, foreign }) => [
         [local.toString(16), foreign.toString(16)],
@@ -124,7 +128,7 @@ export class LineLog implements Log {
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Latin-1 is one byte a character, as a byte string is. */
+/** Fast copies between buffers and byte strings. Both Latin-1 and byte strings use one character per byte. */
 export const bufferCopies: LongCopies = {
   read: (bytes, start, end) => bufferOf(bytes).toString('latin1', start, end),
   write: (text, into, at) => void bufferOf(into).write(text, at, 'latin1'),

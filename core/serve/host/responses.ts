@@ -15,8 +15,8 @@ import {
   smallResponseBytes,
   unreadBytesMax,
 } from '../../limits.ts';
-import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
-import { toStranger } from '../security/strangers.ts';
+import { responseSizeBytes, isKvResponse } from '../../server/apply_kv.ts';
+import { bindToConnection } from '../security/fault_isolation.ts';
 
 /** Bytes or UTF-8 text to send. A number reports work, in bytes, that produced no output. */
 export type Chunk = Uint8Array | string | number;
@@ -85,7 +85,7 @@ export class ResponseWriter {
   /** Doubles with each write, so that little is buffered for a client that never reads. */
   private stepBytes = responseChunkBytes;
   /** An exception closes this writer's connection only. */
-  private readonly step: EncodeStep = toStranger((bytesMax) => this.encode(bytesMax));
+  private readonly step: EncodeStep = bindToConnection((bytesMax) => this.encode(bytesMax));
 
   constructor(scheduler: ResponseScheduler, connection: object, stream: Writable) {
     this.scheduler = scheduler;
@@ -181,7 +181,7 @@ export class UnreadResponses {
 
   /** Returns false if there is no room. Otherwise counts the response until `whenSent` calls back. */
   admit(connection: object, response: SuccessResponse, whenSent: (release: () => void) => void): boolean {
-    const bytes = isOfKeys(response) ? answerBytes(response) : estimateBytes(response, Infinity);
+    const bytes = isKvResponse(response) ? responseSizeBytes(response) : estimateBytes(response, Infinity);
     if (bytes <= uncountedBytes) return true;
     const own = this.byConnection.get(connection) ?? 0;
     if (own > unreadBytesMax) return false;

@@ -1,6 +1,6 @@
 /**
- * What members ask each other apart from raft's messages: leases, whose time only the leader knows, hashes of the store, versions, and
- * promotions of learners. First how this member asks, then how it answers, then the bytes.
+ * Peer calls other than Raft messages: lease renewals and TTLs (which only the leader tracks), store hashes,
+ * versions and learner promotion. This file has the client side, the server side and the encoding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { MemberPromoteResponse } from '../../api/cluster.ts';
@@ -9,16 +9,16 @@ import { revisionHeader } from '../../api/rpcs.ts';
 import { type ByteString, fromText, toText } from '../../base/bytes.ts';
 import { type NodeIdTable, noNode, type RequestId, requestId } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
-import type { PeerAnswer, PeerCall } from '../../server/ports.ts';
+import type { PeerResponse, PeerCall } from '../../server/ports.ts';
 import { type ClusterMember, memberJson } from '../../server/state.ts';
 import type { KnownMember } from '../config/member_config.ts';
-import { answerJson, answerText, Bodies } from '../endpoints/reply.ts';
+import { sendJson, sendText, BodyReader } from '../endpoints/reply.ts';
 import type { PeerHandler } from '../host/network.ts';
-import { toStranger } from '../security/strangers.ts';
-import { headersOf, type Identity, type PeerDialer, type PeerReply, senderOf } from './dialer.ts';
+import { bindToConnection } from '../security/fault_isolation.ts';
+import { headersOf, type PeerIdentity, type PeerDialer, type PeerReply, senderOf } from './dialer.ts';
 import { plainBytes } from './streams.ts';
 
-/** A client waits for most of these, no longer than its request's time. */
+/** The timeout of a peer call. Most calls are made for a client request that has its own timeout. */
 const callMsMax = 5000;
 
 interface HttpCall {
@@ -37,7 +37,7 @@ function httpCallOf(call: PeerCall): HttpCall {
       return { method: 'POST', path: '/leases/internal', type: 'application/protobuf', body };
     }
     case 'member_promote':
-      // In decimal, as nothing else is.
+      // Unlike other paths, this one has the id in decimal.
       return { method: 'POST', path: `/members/promote/${call.ID}` };
     case 'version':
       return { method: 'GET', path: '/version' };
@@ -48,13 +48,13 @@ function httpCallOf(call: PeerCall): HttpCall {
   }
 }
 
-/** Asks another member. Null: it could not be reached, or did not answer in time. */
+/** Calls another member. Returns null if it is unreachable or times out. */
 export async function callPeer(
   dialer: PeerDialer,
   url: string,
-  identity: Identity,
+  identity: PeerIdentity,
   call: PeerCall,
-): Promise<PeerAnswer | null> {
+): Promise<PeerResponse | null> {
   const { method, path, type, body } = httpCallOf(call);
   const headers = { ...headersOf(identity), ...(type === undefined ? {} : { 'Content-Type': type }) };
   const content = body === undefined ? {} : { body };
@@ -62,23 +62,23 @@ export async function callPeer(
   if (reply === null) return null;
   if (reply.status === 410) return { kind: 'removed' };
   try {
-    return answerOf(call, reply);
+    return parseResponse(call, reply);
   } catch (error) {
     if (error instanceof ProtobufError || error instanceof SyntaxError) return { kind: 'refused' };
     throw error;
   }
 }
 
-function answerOf(call: PeerCall, { status, body }: PeerReply): PeerAnswer {
+function parseResponse(call: PeerCall, { status, body }: PeerReply): PeerResponse {
   const refused = { kind: 'refused' } as const;
-  if (call.kind === 'member_promote') return promotionAnswer(status, body.toString());
+  if (call.kind === 'member_promote') return parsePromotionResponse(status, body.toString());
   if (call.kind === 'lease_keep_alive' && status === 404) return { kind: call.kind, ttl: 0 };
   if (call.kind === 'lease_time_to_live' && status === 404) {
     return { kind: call.kind, ttl: -1, grantedTtl: 0, keys: [] };
   }
   if (status !== 200) return refused;
   if (call.kind === 'lease_keep_alive' || call.kind === 'lease_time_to_live') {
-    return decodeLeaseAnswer(call.kind, body);
+    return decodeLeaseResponse(call.kind, body);
   }
   const value = (JSON.parse(body.toString()) ?? {}) as Readonly<Record<string, unknown>>;
   if (call.kind === 'version') {
@@ -90,7 +90,7 @@ function answerOf(call: PeerCall, { status, body }: PeerReply): PeerAnswer {
   return { kind: 'hash_kv', revision: call.revision, compactRevision, hash };
 }
 
-function promotionAnswer(status: number, text: string): PeerAnswer {
+function parsePromotionResponse(status: number, text: string): PeerResponse {
   const kind = 'member_promote';
   const members = status === 200 ? parseMemberList(text) : null;
   if (members !== null) return { kind, result: promotedOf(members) };
@@ -104,22 +104,22 @@ const bodyBytesMax = 1024 * 1024;
 
 interface OpenCall {
   readonly response: ServerResponse;
-  readonly answer: (answer: PeerAnswer) => void;
+  readonly send: (reply: PeerResponse) => void;
 }
 
-/** Such questions of other members, on their way to this one and back. */
+/** Passes incoming peer calls to the member and sends its responses. */
 export class IncomingCalls {
-  private readonly identity: Identity;
+  private readonly identity: PeerIdentity;
   private readonly handler: () => PeerHandler | null;
   private readonly open = new Map<RequestId, OpenCall>();
   private last = 0;
 
-  constructor(identity: Identity, handler: () => PeerHandler | null) {
+  constructor(identity: PeerIdentity, handler: () => PeerHandler | null) {
     this.identity = identity;
     this.handler = handler;
   }
 
-  /** False: not one of its paths. */
+  /** Returns false if `path` is not a peer call. */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
     const promoted = /^\/members\/promote\/(\d{1,20})$/.exec(path)?.[1];
     if (path === '/leases') this.onLease('lease_keep_alive', request, response);
@@ -143,7 +143,7 @@ export class IncomingCalls {
         this.forward(decodeLeaseCall(kind, bytes), request, response);
       } catch (error) {
         if (!(error instanceof ProtobufError)) throw error;
-        answerText(response, 400, 'error unmarshalling request\n');
+        sendText(response, 400, 'error unmarshalling request\n');
       }
     });
   }
@@ -152,53 +152,53 @@ export class IncomingCalls {
     if (request.method !== 'GET') return methodNotAllowed(response, 'GET');
     readBytes(request, response, bodyBytesMax, 'error reading body', (bytes) => {
       const revision = revisionIn(Buffer.from(bytes).toString());
-      if (revision === null) answerText(response, 400, 'error unmarshalling request\n');
+      if (revision === null) sendText(response, 400, 'error unmarshalling request\n');
       else this.forward({ kind: 'hash_kv', revision }, request, response);
     });
   }
 
   private forward(call: PeerCall, request: IncomingMessage, response: ServerResponse): void {
     const handler = this.handler();
-    if (handler === null) return answerText(response, 503, 'not ready\n');
+    if (handler === null) return sendText(response, 503, 'not ready\n');
     const id = requestId(++this.last);
-    this.open.set(id, { response, answer: toStranger((answer) => this.respond(call, response, answer)) });
+    this.open.set(id, { response, send: bindToConnection((reply) => this.respond(call, response, reply)) });
     response.on('close', () => this.open.delete(id));
     handler.onPeerCall(id, this.identity.ids.find(senderOf(request.headers) ?? 0n) ?? noNode, call);
   }
 
-  answer(id: RequestId, answer: PeerAnswer): void {
+  complete(id: RequestId, reply: PeerResponse): void {
     const open = this.open.get(id);
     this.open.delete(id);
-    open?.answer(answer);
+    open?.send(reply);
   }
 
-  private respond(call: PeerCall, response: ServerResponse, answer: PeerAnswer): void {
-    if (answer.kind === 'removed') answerText(response, 410, 'the member has been permanently removed\n');
-    else if (answer.kind === 'lease_keep_alive' && call.kind === answer.kind) {
-      if (answer.ttl === 0) answerText(response, 404, 'lease not found\n');
-      else answerBytes(response, encodeLeaseAnswer(call.ID, answer));
-    } else if (answer.kind === 'lease_time_to_live' && call.kind === answer.kind) {
-      if (answer.ttl < 0) answerText(response, 404, 'lease not found\n');
-      else answerBytes(response, encodeLeaseAnswer(call.ID, answer));
-    } else if (answer.kind === 'hash_kv') {
-      const { hash, compactRevision: compact_revision, revision } = answer;
-      answerJson(response, 200, JSON.stringify({ header: { revision }, hash, compact_revision }));
-    } else if (answer.kind === 'member_promote') this.answerPromotion(response, answer.result);
-    else answerText(response, 400, call.kind.startsWith('lease') ? 'not a primary lessor\n' : 'refused\n');
+  private respond(call: PeerCall, response: ServerResponse, reply: PeerResponse): void {
+    if (reply.kind === 'removed') sendText(response, 410, 'the member has been permanently removed\n');
+    else if (reply.kind === 'lease_keep_alive' && call.kind === reply.kind) {
+      if (reply.ttl === 0) sendText(response, 404, 'lease not found\n');
+      else sendBytes(response, encodeLeaseResponse(call.ID, reply));
+    } else if (reply.kind === 'lease_time_to_live' && call.kind === reply.kind) {
+      if (reply.ttl < 0) sendText(response, 404, 'lease not found\n');
+      else sendBytes(response, encodeLeaseResponse(call.ID, reply));
+    } else if (reply.kind === 'hash_kv') {
+      const { hash, compactRevision: compact_revision, revision } = reply;
+      sendJson(response, 200, JSON.stringify({ header: { revision }, hash, compact_revision }));
+    } else if (reply.kind === 'member_promote') this.sendPromotion(response, reply.result);
+    else sendText(response, 400, call.kind.startsWith('lease') ? 'not a primary lessor\n' : 'refused\n');
   }
 
-  private answerPromotion(
+  private sendPromotion(
     response: ServerResponse,
-    result: Extract<PeerAnswer, { readonly kind: 'member_promote' }>['result'],
+    result: Extract<PeerResponse, { readonly kind: 'member_promote' }>['result'],
   ): void {
     if ('kind' in result) {
       const isPrecondition = result === errors.learnerNotReady || result === errors.memberNotLearner;
       const status = result === errors.memberNotFound ? 404 : isPrecondition ? 412 : 500;
-      answerText(response, status, `${result.message}\n`);
+      sendText(response, status, `${result.message}\n`);
       return;
     }
     const members = this.handler()?.membership()?.list() ?? [];
-    answerJson(response, 200, memberListJson(members, this.identity.ids));
+    sendJson(response, 200, memberListJson(members, this.identity.ids));
   }
 
   close(): void {
@@ -217,19 +217,19 @@ function revisionIn(text: string): number | null {
   }
 }
 
-function answerBytes(response: ServerResponse, bytes: Uint8Array): void {
+function sendBytes(response: ServerResponse, bytes: Uint8Array): void {
   response.writeHead(200, { 'Content-Type': 'application/protobuf', 'Content-Length': bytes.length });
   response.end(bytes);
 }
 
 export function methodNotAllowed(response: ServerResponse, allowed: string): void {
   response.setHeader('Allow', allowed);
-  answerText(response, 405, 'Method Not Allowed\n');
+  sendText(response, 405, 'Method Not Allowed\n');
 }
 
-/** etcd's LeaseKeepAliveRequest and LeaseInternalRequest, and their answers. */
+/** etcd's LeaseKeepAliveRequest and LeaseInternalRequest, and their responses. */
 type LeaseCall = Extract<PeerCall, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
-type LeaseAnswer = Extract<PeerAnswer, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
+type LeaseResponse = Extract<PeerResponse, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
 
 function encodeLeaseCall(call: LeaseCall): Uint8Array {
   const writer = new ProtobufWriter();
@@ -255,7 +255,7 @@ function decodeLeaseCall(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseCall 
   return kind === 'lease_keep_alive' ? { kind, ID } : { kind, ID, keys };
 }
 
-/** The message in field 1; empty if there is none. */
+/** Returns a reader for the message in field 1, or an empty reader if the field is absent. */
 function nested(bytes: Uint8Array): ProtobufReader {
   const outer = new ProtobufReader(bytes);
   let inner = new ProtobufReader(new Uint8Array(0));
@@ -266,14 +266,14 @@ function nested(bytes: Uint8Array): ProtobufReader {
   return inner;
 }
 
-function encodeLeaseAnswer(ID: bigint, answer: LeaseAnswer): Uint8Array {
+function encodeLeaseResponse(ID: bigint, reply: LeaseResponse): Uint8Array {
   const writer = new ProtobufWriter();
-  if (answer.kind === 'lease_keep_alive') {
+  if (reply.kind === 'lease_keep_alive') {
     writer.uint64(2, ID);
-    writer.varintNonZero(3, answer.ttl);
+    writer.varintNonZero(3, reply.ttl);
   } else
-    writer.message(1, answer, (inner, { ttl, grantedTtl, keys }) => {
-      // etcd's members take no answer without a header.
+    writer.message(1, reply, (inner, { ttl, grantedTtl, keys }) => {
+      // etcd rejects a response that has no header.
       inner.bytes(1, new Uint8Array(0));
       inner.uint64(2, ID);
       inner.varintNonZero(3, ttl);
@@ -284,10 +284,10 @@ function encodeLeaseAnswer(ID: bigint, answer: LeaseAnswer): Uint8Array {
 }
 
 /** Throws ProtobufError. */
-function decodeLeaseAnswer(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseAnswer {
+function decodeLeaseResponse(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseResponse {
   let ttl = 0;
   let grantedTtl = 0;
-  const keys: LeaseAnswerKeys = [];
+  const keys: LeaseResponseKeys = [];
   const fields = kind === 'lease_keep_alive' ? new ProtobufReader(bytes) : nested(bytes);
   while (fields.next()) {
     if (fields.field === 3) ttl = fields.int();
@@ -298,23 +298,24 @@ function decodeLeaseAnswer(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseAns
   return kind === 'lease_keep_alive' ? { kind, ttl } : { kind, ttl, grantedTtl, keys };
 }
 
-type LeaseAnswerKeys = Extract<LeaseAnswer, { readonly kind: 'lease_time_to_live' }>['keys'][number][];
+type LeaseResponseKeys = Extract<LeaseResponse, { readonly kind: 'lease_time_to_live' }>['keys'][number][];
 
-/** The answer of GET /members is a JSON array of these. */
+/** An element of the JSON array that GET /members returns. */
 export interface ListedMember extends KnownMember {
   readonly isLearner: boolean;
 }
 
-/** As Go's encoder ends it. */
+/** Formats the response to GET /members, with a trailing newline like Go's encoder. */
 export function memberListJson(members: readonly ClusterMember[], ids: NodeIdTable): string {
   return toText(`[${members.map((member) => memberJson(member, ids)).join(',')}]\n` as ByteString);
 }
 
-/** Null if it is no such list. */
+/** Returns null if `text` is not a valid member list. */
 export function parseMemberList(text: string): readonly ListedMember[] | null {
   let value: unknown;
   try {
-    // Ids have 64 bits, which JSON.parse would round. Inside of texts the quotes are escaped.
+    // Quote the 64-bit ids, which JSON.parse would round. The pattern cannot match inside a string, where
+    // quotes are escaped.
     value = JSON.parse(text.replace(/"id"\s*:\s*(\d{1,20})(?!\d)/g, '"id":"$1"'));
   } catch {
     return null;
@@ -327,19 +328,19 @@ export function parseMemberList(text: string): readonly ListedMember[] | null {
     members.push({
       id: BigInt(id),
       name: typeof name === 'string' ? name : '',
-      peerUrls: textsOf(peerURLs),
-      clientUrls: textsOf(clientURLs),
+      peerUrls: stringsOf(peerURLs),
+      clientUrls: stringsOf(clientURLs),
       isLearner: isLearner === true,
     });
   }
   return members;
 }
 
-function textsOf(value: unknown): readonly string[] {
+function stringsOf(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }
 
-/** What the client gets that asked another member than the leader to promote one. */
+/** Builds the client's response to a promotion that was forwarded to the leader. */
 function promotedOf(members: readonly ListedMember[]): MemberPromoteResponse {
   return {
     header: revisionHeader(0),
@@ -353,9 +354,12 @@ function promotedOf(members: readonly ListedMember[]): MemberPromoteResponse {
   };
 }
 
-const peerBodies = new Bodies();
+const peerBodies = new BodyReader();
 
-/** Calls back with the whole body, unless it is too large or breaks off, which is answered with 400 and the text. */
+/**
+ * Calls `take` with the whole body. If the body is too large, responds with 400 and `failure` instead. Does
+ * nothing if the sender disconnects.
+ */
 export function readBytes(
   request: IncomingMessage,
   response: ServerResponse,
@@ -365,9 +369,9 @@ export function readBytes(
 ): void {
   const refuse = (): void => {
     response.setHeader('Connection', 'close');
-    answerText(response, 400, `${failure}\n`);
+    sendText(response, 400, `${failure}\n`);
   };
-  peerBodies.gather(request, bytesMax, refuse, (body) => {
+  peerBodies.read(request, bytesMax, refuse, (body) => {
     if (body !== null) take(plainBytes(body));
   });
 }

@@ -1,4 +1,4 @@
-/** How members speak to each other: the headers in which each says who it is, and single requests. */
+/** The client side of the peer protocol: identity headers and single HTTP requests. */
 import {
   Agent,
   type ClientRequest,
@@ -13,34 +13,34 @@ import type { NodeId, NodeIdTable } from '../../base/ids.ts';
 import type { MemberProgram } from '../../server/ports.ts';
 import { etcdVersion, minClusterVersion } from '../../version.ts';
 
-/** Who a member is towards the others. */
-export interface Identity {
+/** How a member identifies itself to its peers. */
+export interface PeerIdentity {
   readonly id: NodeId;
   readonly clusterId: bigint;
   readonly ids: NodeIdTable;
-  /** Where the others find it. */
+  /** The member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
 }
 
-/** Answers that say more than their status: etcd's texts. */
+/** etcd's response bodies for rejected peers. */
 const incompatibleVersion = 'incompatible version';
 const clusterIdMismatch = 'cluster ID mismatch';
 
-/** Ids in headers, paths and lines: lower-case hex without padding. */
+/** Formats an id for headers, paths and logs: lower-case hex without padding. */
 export function hexOf(id: NodeId, ids: NodeIdTable): string {
   return ids.foreign(id).toString(16);
 }
 
-/** In what a detcd answers to /raft; a real etcd has no such header. */
+/** A header that detcd adds to its /raft responses. etcd does not send it. */
 export const programHeader = 'X-Server-Program';
 
-/** Which program has answered a member that asked for a stream. */
-export function programIn(answer: IncomingHttpHeaders): MemberProgram {
-  return headerText(answer, programHeader) === 'detcd' ? 'detcd' : 'etcd';
+/** Detects from the headers of a stream response whether the peer is detcd or etcd. */
+export function programIn(responseHeaders: IncomingHttpHeaders): MemberProgram {
+  return headerText(responseHeaders, programHeader) === 'detcd' ? 'detcd' : 'etcd';
 }
 
-/** What etcd's members say of themselves with every request. */
-export function headersOf({ id, clusterId, ids, peerUrls }: Identity): Record<string, string> {
+/** Returns the identity headers that etcd members send with every request. */
+export function headersOf({ id, clusterId, ids, peerUrls }: PeerIdentity): Record<string, string> {
   return {
     'X-Server-From': hexOf(id, ids),
     'X-Server-Version': etcdVersion,
@@ -55,20 +55,22 @@ export function headerText(headers: IncomingHttpHeaders, name: string): string {
   return (Array.isArray(value) ? value[0] : value) ?? '';
 }
 
-/** An id in hex; null if it is none. */
+/** Parses a hex id. Returns null if `text` is invalid. */
 export function parseHexId(text: string): bigint | null {
   return /^[0-9a-f]{1,16}$/i.test(text) ? BigInt(`0x${text}`) : null;
 }
 
-/** Who sent the request; null if it does not say. */
+/** Returns the sender's id, or null if the header is missing or invalid. */
 export function senderOf(headers: IncomingHttpHeaders): bigint | null {
   const id = parseHexId(headerText(headers, 'X-Server-From'));
   return id === 0n ? null : id;
 }
 
-/** Why the sender of these headers can't be talked to, in etcd's words; null if it can. */
+/**
+ * Returns etcd's error message if the sender has an incompatible version or another cluster id, or else null.
+ */
 export function incompatibility(headers: IncomingHttpHeaders, clusterId: bigint): string | null {
-  // One that does not tell its version is older than the headers are.
+  // A peer that sends no version predates these headers.
   const server = headerText(headers, 'X-Server-Version') || '2.0.0';
   const minimum = headerText(headers, 'X-Min-Cluster-Version') || '2.0.0';
   if (compareReleases(server, minClusterVersion) < 0 || compareReleases(minimum, etcdVersion) > 0) {
@@ -77,7 +79,7 @@ export function incompatibility(headers: IncomingHttpHeaders, clusterId: bigint)
   return headerText(headers, 'X-Etcd-Cluster-ID') === clusterId.toString(16) ? null : clusterIdMismatch;
 }
 
-/** Patches don't count. */
+/** Compares major and minor versions, ignoring the patch level. */
 export function compareReleases(a: string, b: string): number {
   const [majorA = 0, minorA = 0] = a.split('.', 2).map(Number);
   const [majorB = 0, minorB = 0] = b.split('.', 2).map(Number);
@@ -89,7 +91,7 @@ interface PeerRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | string;
-  /** The whole exchange has to end within it. */
+  /** The timeout for the whole request and response. */
   readonly timeoutMs: number;
 }
 
@@ -99,24 +101,24 @@ export interface PeerReply {
   readonly body: Buffer;
 }
 
-/** Answers are small, but for lists of leases' keys. */
+/** Responses are small, except for the list of a lease's keys. */
 const replyBytesMax = 64 * 1024 * 1024;
 /** etcd's pipelines have four connections to each member. */
 const connectionsMax = 4;
 
-/** Makes requests to peer addresses, over TLS where they say so. */
+/** Sends requests to peer URLs, using TLS for https. */
 export class PeerDialer {
   private readonly tls: ConnectionOptions;
   private readonly plainAgent = new Agent({ keepAlive: true, maxSockets: connectionsMax });
   private readonly secureAgent: HttpsAgent;
 
-  /** `tls`: what https addresses are dialed with; null: as the machine trusts others. */
+  /** `tls` configures https connections. Null uses the default trusted CAs. */
   constructor(tls: ConnectionOptions | null) {
     this.tls = tls ?? {};
     this.secureAgent = new HttpsAgent({ keepAlive: true, maxSockets: connectionsMax, ...this.tls });
   }
 
-  /** A request on a connection of its own, for streams. */
+  /** Starts a request on a dedicated connection, for streams. */
   open(url: string, options: Pick<PeerRequest, 'method' | 'path' | 'headers'>): ClientRequest {
     return this.begin(url, { ...options, agent: false });
   }
@@ -128,7 +130,7 @@ export class PeerDialer {
     return isSecure ? httpsRequest({ ...this.tls, ...where }) : httpRequest(where);
   }
 
-  /** Null: no answer, for whatever reason. */
+  /** Resolves to null on any failure, including a timeout. */
   request(url: string, { method, path, headers, body, timeoutMs }: PeerRequest): Promise<PeerReply | null> {
     const size = body === undefined ? {} : { 'Content-Length': String(Buffer.byteLength(body)) };
     return new Promise((resolve) => {
@@ -152,13 +154,14 @@ export class PeerDialer {
 
 type Address = Pick<RequestOptions, 'host' | 'port' | 'lookup'> & { readonly isSecure: boolean };
 
-/** Behind an optional user: the host, in brackets if it has colons, and the port. */
+/** Captures the scheme, the host (in brackets for IPv6) and the port, skipping any user info. */
 const urlPattern = /^(\w+):\/\/(?:[^@/?#]*@)?(?:\[([^\]]*)\]|([^:/?#]*)):?(\d*)/;
 const portMax = 65_535;
 
 /**
- * Where a member's URL leads. Members may be added with any URL that etcd takes, and the class URL takes fewer: none with a zone, as in
- * http://[fe80::1%25eth0]:2380, nor with a port that can't be. What leads nowhere fails like a member that is down.
+ * Parses a peer URL. etcd accepts URLs that the `URL` class rejects, such as those with an IPv6 zone
+ * (http://[fe80::1%25eth0]:2380) or an out-of-range port. Dialing an invalid address fails as if the member
+ * were down.
  */
 export function addressOf(url: string): Address {
   const [, scheme = '', bracketed, name = '', digits = ''] = urlPattern.exec(url.trim()) ?? [];
@@ -169,31 +172,31 @@ export function addressOf(url: string): Address {
   return {
     isSecure,
     host: 'nowhere.invalid',
-    lookup: (_host, _options, found) => found(new Error(`${url}: no machine has the port ${digits}`), []),
+    lookup: (_host, _options, found) => found(new Error(`${url}: invalid port ${digits}`), []),
   };
 }
 
-/** Null if it breaks off or is too large. */
+/** Resolves to null if the response is truncated or too large. */
 export function readReply(response: IncomingMessage): Promise<PeerReply | null> {
   return new Promise((resolve) => {
-    const pieces: Buffer[] = [];
+    const chunks: Buffer[] = [];
     let size = 0;
-    response.on('data', (piece: Buffer) => {
-      size += piece.length;
-      pieces.push(piece);
+    response.on('data', (chunk: Buffer) => {
+      size += chunk.length;
+      chunks.push(chunk);
       if (size > replyBytesMax) response.destroy();
     });
     response.on('end', () => {
       const { statusCode: status = 0, headers } = response;
-      resolve({ status, headers, body: Buffer.concat(pieces) });
+      resolve({ status, headers, body: Buffer.concat(chunks) });
     });
     response.on('error', () => resolve(null));
     response.on('close', () => resolve(null));
   });
 }
 
-/** Why something was not taken, for the log. */
-export function refusalOf({ status, body }: PeerReply): string {
+/** Describes a rejected request for the log. */
+export function describeRejection({ status, body }: PeerReply): string {
   const text = body.toString().trim();
   return status === 412 ? `request sent was ignored: ${text}` : `unexpected http status ${status}: ${text}`;
 }

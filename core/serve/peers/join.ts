@@ -1,13 +1,14 @@
 /**
- * How a joining member finds its cluster. Somebody has added it there (`member add`) and started it with --initial-cluster-state existing. It knows
- * everybody's addresses, but not its own id, which the cluster has given out:
+ * Joins a member to a running cluster. The operator has run `member add` and started the member with
+ * --initial-cluster-state existing. The member knows all peer URLs, but not the id that the cluster assigned
+ * to it:
  *
- *     GET /members    at all other addresses at once; the first answer counts: the cluster's id, the members' ids and addresses
- *     compare         they must be as many as in --initial-cluster, with the same addresses; the own addresses tell the own id
- *     GET /version    at the other members: one at least must answer, and all that do must fit
+ * 1. GET /members from all other URLs in parallel. The first response gives the cluster id and the members.
+ * 2. Check that the members and their URLs match --initial-cluster. Find this member's id by its URLs.
+ * 3. GET /version from the other members. At least one must respond, and all responses must be compatible.
  *
- * A member that founds a new cluster asks, too. If the others know it with client addresses, it has served before and has lost its data. As a new
- * member it could vote twice in one term, so it is refused.
+ * A member that bootstraps a new cluster also queries its peers. If they already know its client URLs, it has
+ * run before and lost its data. It could then vote twice in one term, so it refuses to start.
  */
 import type { ConnectionOptions } from 'node:tls';
 import { compareStrings } from '../../base/bytes.ts';
@@ -21,7 +22,10 @@ import type { ServeConfig } from '../config/serve_config.ts';
 import { type ListedMember, parseMemberList } from './calls.ts';
 import { compareReleases, headerText, parseHexId, PeerDialer } from './dialer.ts';
 
-/** What the running cluster says that the member joins; null for one that has a log, or begins a cluster. Throws ConfigError. */
+/**
+ * Returns the ids assigned by the cluster being joined. Returns null if the member has a WAL or is
+ * bootstrapping a new cluster. Throws ConfigError.
+ */
 export async function joinedCluster(
   config: ServeConfig,
   disk: Disk,
@@ -39,7 +43,7 @@ export async function joinedCluster(
   }
 }
 
-/** etcd waits so long, too (its peers' dial timeout for an election timeout of a second). */
+/** Matches etcd's peer dial timeout for an election timeout of one second. */
 const replyMsMax = 3000;
 
 interface RunningCluster {
@@ -50,13 +54,13 @@ interface RunningCluster {
 type JoinConfig = Pick<ServeConfig, 'name' | 'initialCluster' | 'clusterToken'>;
 
 /**
- * Asks the cluster that has added this member for the ids that it has given out. Throws ConfigError, in etcd's words, if nobody answers or
- * it is another cluster than --initial-cluster says.
+ * Fetches the ids from the cluster that added this member. Throws ConfigError with etcd's message if no peer
+ * responds or the cluster does not match --initial-cluster.
  */
 export async function joinCluster(dialer: PeerDialer, config: JoinConfig): Promise<JoinedCluster> {
   const { name, initialCluster } = config;
   const urls = otherUrls(config);
-  const running = await firstAnswer(urls, (url) => fetchCluster(dialer, url));
+  const running = await firstResponse(urls, (url) => fetchCluster(dialer, url));
   if (running === null) {
     throw new ConfigError(
       `cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs [${urls.join(' ')}]`,
@@ -83,10 +87,12 @@ export async function joinCluster(dialer: PeerDialer, config: JoinConfig): Promi
   return { clusterId, memberId, members };
 }
 
-/** Refuses to begin a cluster anew in which this member has served before, with its data lost. */
+/**
+ * Throws ConfigError if the peers report that this member has run before, which means it has lost its data.
+ */
 export async function refuseBootstrapped(dialer: PeerDialer, config: JoinConfig): Promise<void> {
   const { name, initialCluster, clusterToken } = config;
-  const running = await firstAnswer(otherUrls(config), (url) => fetchCluster(dialer, url));
+  const running = await firstResponse(otherUrls(config), (url) => fetchCluster(dialer, url));
   const own = initialCluster.find((member) => member.name === name);
   const id = firstMemberId(own?.peerUrls ?? [], clusterToken);
   const known = running?.members.find((member) => member.id === id);
@@ -104,13 +110,15 @@ function sortedUrls(urls: readonly string[]): string {
   return urls.toSorted(compareStrings).join(',');
 }
 
-/** All are asked at once, so that those that are down cost no time each. */
-async function firstAnswer<Answer>(
+/**
+ * Queries all URLs in parallel, so that unreachable peers add no delay. Returns the first non-null result.
+ */
+async function firstResponse<Result>(
   urls: readonly string[],
-  fetchFrom: (url: string) => Promise<Answer | null>,
-): Promise<Answer | null> {
-  const answers = urls.map(async (url) => (await fetchFrom(url)) ?? Promise.reject(new Error(url)));
-  return Promise.any(answers).catch(() => null);
+  fetchFrom: (url: string) => Promise<Result | null>,
+): Promise<Result | null> {
+  const responses = urls.map(async (url) => (await fetchFrom(url)) ?? Promise.reject(new Error(url)));
+  return Promise.any(responses).catch(() => null);
 }
 
 async function fetchCluster(dialer: PeerDialer, url: string): Promise<RunningCluster | null> {
@@ -123,16 +131,16 @@ async function fetchCluster(dialer: PeerDialer, url: string): Promise<RunningClu
   if (reply?.status !== 200) return null;
   const clusterId = parseHexId(headerText(reply.headers, 'X-Etcd-Cluster-ID'));
   const members = parseMemberList(reply.body.toString());
-  // One that is only starting may answer with an empty list.
+  // A member that is still starting may return an empty list.
   return clusterId === null || members === null || members.length === 0 ? null : { clusterId, members };
 }
 
-/** At least one must tell its version, and all that do must be able to talk to this member. */
+/** Throws unless at least one member reports a version and all reported versions are compatible. */
 async function checkVersions(dialer: PeerDialer, members: readonly ListedMember[]): Promise<void> {
-  const answers = await Promise.all(
-    members.map(({ peerUrls }) => firstAnswer(peerUrls, (url) => fetchVersion(dialer, url))),
+  const responses = await Promise.all(
+    members.map(({ peerUrls }) => firstResponse(peerUrls, (url) => fetchVersion(dialer, url))),
   );
-  const known = answers.filter((cluster) => cluster !== null);
+  const known = responses.filter((cluster) => cluster !== null);
   const fits = (cluster: string): boolean =>
     cluster === 'not_decided' ||
     (compareReleases(cluster, minClusterVersion) >= 0 && compareReleases(cluster, etcdVersion) <= 0);
@@ -141,7 +149,7 @@ async function checkVersions(dialer: PeerDialer, members: readonly ListedMember[
   }
 }
 
-/** The version that the cluster has agreed on. */
+/** Fetches the cluster version from a peer. */
 async function fetchVersion(dialer: PeerDialer, url: string): Promise<string | null> {
   const reply = await dialer.request(url, {
     method: 'GET',

@@ -1,13 +1,13 @@
 /**
- * etcd's protocol between members, rafthttp: over HTTP/1, with whoever is in the cluster as far as this member knows. What m1 asks of m2:
+ * etcd's peer protocol, rafthttp, over HTTP/1. Member m1 sends these requests to each peer m2:
  *
- *     GET  /raft/stream/msgapp/m1     a stream: m2 writes its appends to it as long as the connection lives (streams.ts)
- *     GET  /raft/stream/message/m1    the same for all other messages
- *     POST /raft                      one message, as long as m2 has not asked m1 for its streams (remote_peer.ts)
- *     POST /raft/snapshot             a snapshot's message, then the database (raft_requests.ts)
- *     POST /leases and others         what members ask each other apart from raft (calls.ts)
+ *     GET  /raft/stream/msgapp/m1    a long-lived stream on which m2 sends its appends (streams.ts)
+ *     GET  /raft/stream/message/m1   the same for all other messages
+ *     POST /raft                     one message, while m2 has no stream open from m1 (remote_peer.ts)
+ *     POST /raft/snapshot            a snapshot message, then the database (raft_requests.ts)
+ *     POST /leases and others        peer calls other than Raft messages (calls.ts)
  *
- * m2 asks the same of m1. So between two members there are four streams, and each reads those that it has asked for.
+ * m2 does the same, so each pair of members has four streams. A member reads from the streams it requested.
  */
 import {
   createServer,
@@ -24,32 +24,32 @@ import { peerConnectionsMax } from '../../limits.ts';
 import type { Log, Token } from '../../ports.ts';
 import type { Message } from '../../raft/message.ts';
 import type { MemberConfig } from '../../server/config.ts';
-import type { MemberProgram, PeerAnswer, PeerCall } from '../../server/ports.ts';
+import type { MemberProgram, PeerResponse, PeerCall } from '../../server/ports.ts';
 import type { Membership } from '../../server/state.ts';
 import { etcdVersion } from '../../version.ts';
 import type { JoinedCluster } from '../config/member_config.ts';
 import type { ListenUrl, ServeConfig } from '../config/serve_config.ts';
-import { listenAt, sharedRoom } from '../endpoints/listener.ts';
-import { answerJson, answerText, notFound } from '../endpoints/reply.ts';
+import { listenAt, createConnectionLimiter } from '../endpoints/listener.ts';
+import { sendJson, sendText, notFound } from '../endpoints/reply.ts';
 import type { PeerHandler, PeerTransport } from '../host/network.ts';
-import { Strangers } from '../security/strangers.ts';
+import { ConnectionFaultIsolator } from '../security/fault_isolation.ts';
 import { dialOptions, tlsOptions } from '../security/tls.ts';
 import { callPeer, IncomingCalls, memberListJson, methodNotAllowed } from './calls.ts';
-import { type Identity, PeerDialer } from './dialer.ts';
+import { type PeerIdentity, PeerDialer } from './dialer.ts';
 import { RaftRequests } from './raft_requests.ts';
-import { RemotePeer, silenceMsMax } from './remote_peer.ts';
+import { RemotePeer, readTimeoutMs } from './remote_peer.ts';
 
-/** Three times in the time after which a reader gives up, as etcd's members do. */
-const heartbeatMs = silenceMsMax / 3;
+/** Like etcd, send three stream heartbeats per read timeout. */
+const heartbeatMs = readTimeoutMs / 3;
 
 interface RaftHttpParts {
-  readonly identity: Identity;
+  readonly identity: PeerIdentity;
   readonly listenUrls: readonly ListenUrl[];
-  /** What https addresses are served with; null if none is. */
+  /** The TLS options for https listen URLs, or null if there are none. */
   readonly serverTls: TlsOptions | null;
-  /** What https addresses are dialed with. */
+  /** The TLS options for dialing https peers. */
   readonly clientTls: ConnectionOptions | null;
-  /** Members that are known before the log tells of them: of the cluster that this one joins. */
+  /** The members of the cluster being joined, which are not in this member's log yet. */
   readonly remotes: ReadonlyMap<NodeId, readonly string[]>;
   readonly log: Log;
 }
@@ -57,11 +57,11 @@ interface RaftHttpParts {
 export class RaftHttp implements PeerTransport {
   private readonly parts: RaftHttpParts;
   private readonly dialer: PeerDialer;
-  private readonly face: PeerFace;
+  private readonly server: PeerServer;
   private readonly raft: RaftRequests;
   private readonly calls: IncomingCalls;
   private readonly peers = new Map<NodeId, RemotePeer>();
-  /** Who is not among the members that this one's log tells of, and sends messages all the same; the last one heard is the last. */
+  /** Peers that send messages but are not in the applied membership, least recently seen first. */
   private readonly remotes: Map<NodeId, readonly string[]>;
   private handler: PeerHandler | null = null;
   private timer: NodeJS.Timeout | null = null;
@@ -85,12 +85,12 @@ export class RaftHttp implements PeerTransport {
     });
     const handle = (request: IncomingMessage, response: ServerResponse): void =>
       this.handle(request, response);
-    this.face = new PeerFace(handle, parts.serverTls, new Strangers(parts.log));
+    this.server = new PeerServer(handle, parts.serverTls, new ConnectionFaultIsolator(parts.log));
   }
 
-  /** Holds the addresses; who comes before `start` is asked to come again. Throws ConfigError. */
+  /** Binds the peer URLs. Raft requests get 503 until `start` is called. Throws ConfigError. */
   listen(): Promise<void> {
-    return this.face.listen(this.parts.listenUrls);
+    return this.server.listen(this.parts.listenUrls);
   }
 
   start(handler: PeerHandler): Promise<void> {
@@ -102,7 +102,7 @@ export class RaftHttp implements PeerTransport {
     return Promise.resolve();
   }
 
-  // --- who is there
+  // --- Tracking peers
 
   onMembers(): void {
     const membership = this.handler?.membership() ?? null;
@@ -124,8 +124,8 @@ export class RaftHttp implements PeerTransport {
   }
 
   /**
-   * Of members, and of those that were, the log tells all there is to know. Of the rest only so many are kept as there are members, those that
-   * were heard last: a leader is heard all the time, whoever else claims to be one.
+   * Drops the remotes that the membership now lists or has removed. Then caps the rest at the cluster size,
+   * keeping the most recently seen. A real leader sends constantly, so forged senders cannot keep it out.
    */
   private forgetRemotes(membership: Membership): void {
     const { remotes } = this;
@@ -140,7 +140,9 @@ export class RaftHttp implements PeerTransport {
     this.peers.set(id, new RemotePeer(id, urls, { identity, dialer: this.dialer, handler, log }));
   }
 
-  /** One that this member's log does not tell of so far may be the leader that sends it. */
+  /**
+   * Tracks a sender that is not in the applied membership. It may be the leader that is sending us the log.
+   */
   private onSender(foreign: bigint, urls: readonly string[]): void {
     const { id: own, ids } = this.parts.identity;
     const membership = this.handler?.membership() ?? null;
@@ -157,7 +159,7 @@ export class RaftHttp implements PeerTransport {
     return this.peers.get(member)?.program ?? 'unknown';
   }
 
-  // --- what this member sends
+  // --- Outgoing messages
 
   send(to: NodeId, message: Message): void {
     const peer = this.peers.get(to);
@@ -173,31 +175,31 @@ export class RaftHttp implements PeerTransport {
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
     const url = this.peers.get(to)?.urls.pick() ?? null;
     const { identity } = this.parts;
-    const answered = url === null ? Promise.resolve(null) : callPeer(this.dialer, url, identity, call);
-    void answered.then((answer) => this.handler?.onPeerAnswer(token, answer));
+    const responded = url === null ? Promise.resolve(null) : callPeer(this.dialer, url, identity, call);
+    void responded.then((reply) => this.handler?.onPeerResponse(token, reply));
   }
 
-  answerPeer(call: RequestId, answer: PeerAnswer): void {
-    this.calls.answer(call, answer);
+  respondToPeer(call: RequestId, reply: PeerResponse): void {
+    this.calls.complete(call, reply);
   }
 
-  // --- what others ask
+  // --- Incoming requests
 
   private handle(request: IncomingMessage, response: ServerResponse): void {
     response.on('error', () => undefined);
     const path = (request.url ?? '/').split('?', 1)[0] as string;
-    // Members are no browsers.
-    if (request.headers.origin !== undefined) return answerText(response, 403, 'web pages are no members\n');
+    // Only browsers send an Origin header, and no peer is a browser.
+    if (request.headers.origin !== undefined) return sendText(response, 403, 'browser requests are not allowed on peer URLs\n');
     if (this.raft.handle(request, response, path) || this.calls.handle(request, response, path)) return;
     const membership = this.handler?.membership() ?? null;
     if (path === '/version') {
       const etcdcluster = membership?.version ?? 'not_decided';
-      answerJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster }));
+      sendJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster }));
     } else if (path === '/members' && request.method !== 'GET') methodNotAllowed(response, 'GET');
     else if (path === '/members') {
       const { ids, clusterId } = this.parts.identity;
       response.setHeader('X-Etcd-Cluster-ID', clusterId.toString(16));
-      answerJson(response, 200, memberListJson(membership?.list() ?? [], ids));
+      sendJson(response, 200, memberListJson(membership?.list() ?? [], ids));
     } else notFound(response);
   }
 
@@ -208,17 +210,17 @@ export class RaftHttp implements PeerTransport {
     this.peers.clear();
     this.calls.close();
     this.dialer.close();
-    await this.face.close();
+    await this.server.close();
   }
 }
 
-/** How members are served and dialed over TLS; null where it is not used. */
+/** The TLS options for serving and dialing peers. Each is null if unused. */
 interface PeerTls {
   readonly server: TlsOptions | null;
   readonly client: ConnectionOptions | null;
 }
 
-/** Throws ConfigError, which names the file. */
+/** Throws a ConfigError that names the invalid file. */
 export async function peerTlsOf({ peerTls, listenPeerUrls, dataDirectory }: ServeConfig): Promise<PeerTls> {
   const server = await tlsOptions(peerTls, listenPeerUrls, dataDirectory, 'peer');
   return { server, client: dialOptions(peerTls, server) };
@@ -249,21 +251,21 @@ export function newRaftHttp(
   });
 }
 
-/** Where other members are served. */
-class PeerFace {
+/** Listens on the peer URLs. */
+class PeerServer {
   private readonly tls: TlsOptions | null;
   private readonly handle: RequestListener;
-  private readonly strangers: Strangers;
+  private readonly faultIsolator: ConnectionFaultIsolator;
   private readonly servers: Server[] = [];
-  private readonly share = sharedRoom(peerConnectionsMax);
+  private readonly limitConnections = createConnectionLimiter(peerConnectionsMax);
 
-  constructor(handle: RequestListener, tls: TlsOptions | null, strangers: Strangers) {
+  constructor(handle: RequestListener, tls: TlsOptions | null, faultIsolator: ConnectionFaultIsolator) {
     this.handle = handle;
-    this.strangers = strangers;
+    this.faultIsolator = faultIsolator;
     this.tls = tls;
   }
 
-  /** Throws ConfigError if an address can't be had; none is held then. */
+  /** If any bind fails, closes all listeners and throws ConfigError. */
   async listen(urls: readonly ListenUrl[]): Promise<void> {
     try {
       for (const url of urls) await this.listenTo(url);
@@ -276,10 +278,10 @@ class PeerFace {
   private listenTo(url: ListenUrl): Promise<void> {
     const server = url.isSecure ? createSecureServer(this.tls ?? {}, this.handle) : createServer(this.handle);
     this.servers.push(server);
-    this.strangers.guard(server);
-    // A snapshot may take long to arrive.
+    this.faultIsolator.guard(server);
+    // Disable the request timeout, because a snapshot may take long to arrive.
     server.requestTimeout = 0;
-    this.share(server);
+    this.limitConnections(server);
     server.on('clientError', (_error, socket) => socket.destroy());
     server.on('connection', (socket: Socket) => socket.setNoDelay(true));
     return listenAt(server, url);

@@ -1,38 +1,38 @@
 /**
- * What other members send to /raft: single messages, requests for streams, snapshots. Each is looked at first: another cluster's members, versions
- * that do not fit and removed members are refused, in etcd's words.
+ * Handles requests under /raft: single messages, streams and snapshots. Rejects members of other clusters,
+ * incompatible versions and removed members with etcd's messages.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { NodeId, NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError } from '../../base/protobuf.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
 import { etcdVersion } from '../../version.ts';
-import { answerText } from '../endpoints/reply.ts';
+import { sendText } from '../endpoints/reply.ts';
 import type { PeerHandler, SnapshotReceipt } from '../host/network.ts';
 import { methodNotAllowed, readBytes } from './calls.ts';
 import {
   headerText,
   hexOf,
-  type Identity,
+  type PeerIdentity,
   incompatibility,
   parseHexId,
   programHeader,
   senderOf,
 } from './dialer.ts';
-import { silenceMsMax, type StreamKind } from './remote_peer.ts';
+import { readTimeoutMs, type StreamKind } from './remote_peer.ts';
 import { ByteFeed, decodePeerMessage, messageBytesMax, readFramedMessage } from './streams.ts';
 
 interface RaftRequestParts {
-  readonly identity: Identity;
-  /** Null: not started, or stopped. */
+  readonly identity: PeerIdentity;
+  /** Returns null before the transport starts and after it stops. */
   readonly handler: () => PeerHandler | null;
-  /** A member is heard from, and says where it is found. */
+  /** Called with the id and peer URLs from a request's headers. */
   readonly onSender: (id: bigint, peerUrls: readonly string[]) => void;
-  /** A known member asks for a stream. False: it is not known. */
+  /** Called when a peer requests a stream. Returns false if the peer is unknown. */
   readonly onStream: (from: NodeId, kind: StreamKind, response: ServerResponse) => boolean;
 }
 
-/** Everything below /raft: messages, streams, snapshots. */
+/** The HTTP handler for /raft and the paths under it. */
 export class RaftRequests {
   private readonly parts: RaftRequestParts;
 
@@ -40,7 +40,7 @@ export class RaftRequests {
     this.parts = parts;
   }
 
-  /** False: not one of its paths. */
+  /** Returns false if `path` is not a Raft path. */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
     if (path === '/raft/probing') {
       const body = JSON.stringify({ OK: true, Now: new Date().toISOString() });
@@ -57,11 +57,11 @@ export class RaftRequests {
     const handler = this.parts.handler();
     const refused = incompatibility(request.headers, identity.clusterId);
     if (request.method !== method) methodNotAllowed(response, method);
-    else if (refused !== null) answerText(response, 412, `${refused}\n`);
-    else if (handler === null) answerText(response, 503, 'not ready\n');
+    else if (refused !== null) sendText(response, 412, `${refused}\n`);
+    else if (handler === null) sendText(response, 503, 'not ready\n');
     else if (isStream) this.onStream(handler, request, response, path);
     else {
-      this.noteSender(request);
+      this.recordSender(request);
       if (path === '/raft') this.onPost(handler, request, response);
       else {
         const isFromRemoved = (message: Message): boolean => refusesRemoved(handler, message, response);
@@ -71,8 +71,8 @@ export class RaftRequests {
     return true;
   }
 
-  /** A member that has just been added learns so where to answer to. */
-  private noteSender({ headers }: IncomingMessage): void {
+  /** Records the sender's URLs. A newly added member needs them to reply. */
+  private recordSender({ headers }: IncomingMessage): void {
     const from = senderOf(headers);
     const urls = headerText(headers, 'X-PeerURLs');
     if (from !== null && urls !== '') this.parts.onSender(from, urls.split(','));
@@ -87,18 +87,18 @@ export class RaftRequests {
     const { id, ids } = this.parts.identity;
     const [, kind, hex = ''] = /^\/raft\/stream\/(msgapp|message)\/([^/]*)$/.exec(path) ?? [];
     const from = parseHexId(hex);
-    if (kind === undefined) return answerText(response, 404, 'invalid path\n');
-    if (from === null || from === 0n) return answerText(response, 404, 'invalid from\n');
+    if (kind === undefined) return sendText(response, 404, 'invalid path\n');
+    if (from === null || from === 0n) return sendText(response, 404, 'invalid from\n');
     const sender = ids.find(from);
     if (sender !== null && handler.membership()?.isRemoved(sender) === true) {
-      return answerText(response, 410, 'removed member\n');
+      return sendText(response, 410, 'removed member\n');
     }
     if (headerText(request.headers, 'X-Raft-To') !== hexOf(id, ids)) {
-      return answerText(response, 412, 'to field mismatch\n');
+      return sendText(response, 412, 'to field mismatch\n');
     }
     if (sender !== null && this.parts.onStream(sender, kind as StreamKind, response)) return;
-    this.noteSender(request);
-    answerText(response, 404, 'error sender not found\n');
+    this.recordSender(request);
+    sendText(response, 404, 'error sender not found\n');
   }
 
   private onPost(handler: PeerHandler, request: IncomingMessage, response: ServerResponse): void {
@@ -110,13 +110,13 @@ export class RaftRequests {
     });
   }
 
-  /** Undefined: it can't be read, which is answered. */
+  /** If the message is malformed, responds with 400 and returns undefined. */
   private decode(bytes: Uint8Array, response: ServerResponse): Message | null | undefined {
     try {
       return decodePeerMessage(bytes, this.parts.identity.ids);
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
-      answerText(response, 400, 'error unmarshalling raft message\n');
+      sendText(response, 400, 'error unmarshalling raft message\n');
       return undefined;
     }
   }
@@ -124,7 +124,7 @@ export class RaftRequests {
 
 function refusesRemoved(handler: PeerHandler, message: Message | null, response: ServerResponse): boolean {
   if (message === null || handler.membership()?.isRemoved(message.from) !== true) return false;
-  answerText(response, 403, 'cannot process message from removed member\n');
+  sendText(response, 403, 'cannot process message from removed member\n');
   return true;
 }
 
@@ -132,19 +132,19 @@ interface SnapshotReceiverParts {
   readonly handler: Pick<PeerHandler, 'receiveSnapshot'>;
   readonly ids: NodeIdTable;
   readonly response: ServerResponse;
-  /** Answers, and returns true, if the message comes from a member that was removed. */
+  /** If the sender was removed from the cluster, sends an error response and returns true. */
   readonly isRefused: (message: Message) => boolean;
 }
 
 /**
- * Takes a posted snapshot: its message with its length, then the database as it is. That goes to the disk as it comes, so that its
- * size is no matter of memory; it is answered when raft has it.
+ * Receives a snapshot: a length-prefixed message followed by the raw database. The database streams to disk,
+ * so memory does not limit its size. Responds once Raft has the snapshot.
  */
 export function receiveSnapshot(request: IncomingMessage, parts: SnapshotReceiverParts): void {
   const receiver = new SnapshotReceiver(parts);
-  request.setTimeout(silenceMsMax, () => receiver.fail('i/o timeout'));
+  request.setTimeout(readTimeoutMs, () => receiver.fail('i/o timeout'));
   request.on('error', () => undefined);
-  request.on('data', (piece: Buffer) => receiver.take(piece));
+  request.on('data', (chunk: Buffer) => receiver.take(chunk));
   request.on('end', () => {
     request.setTimeout(0);
     receiver.finish();
@@ -170,12 +170,12 @@ class SnapshotReceiver {
     );
   }
 
-  take(piece: Buffer): void {
+  take(chunk: Buffer): void {
     if (this.isOver) return;
-    this.hasBytes ||= piece.length > 0;
-    if (this.receipt !== null) return this.receipt.write(piece);
+    this.hasBytes ||= chunk.length > 0;
+    if (this.receipt !== null) return this.receipt.write(chunk);
     try {
-      this.feed.push(piece);
+      this.feed.push(chunk);
     } catch (error) {
       if (error instanceof RangeError) return this.fail('rafthttp: error limit exceeded');
       if (error instanceof ProtobufError) return this.fail(error.message);
@@ -184,7 +184,7 @@ class SnapshotReceiver {
     if (this.message !== undefined) this.begin(this.message);
   }
 
-  /** The message is whole: the database is next. */
+  /** Handles the complete snapshot message. The database follows it. */
   private begin(message: Message | null): void {
     if (message?.type !== MessageType.snap) return this.end(400, 'wrong raft message type');
     const { handler, isRefused } = this.parts;
@@ -205,11 +205,11 @@ class SnapshotReceiver {
     this.isOver = true;
     receipt.finish((refused) => {
       if (refused === null) response.writeHead(204).end();
-      else answerText(response, 500, `failed to save KV snapshot (${refused})\n`);
+      else sendText(response, 500, `failed to save KV snapshot (${refused})\n`);
     });
   }
 
-  /** Whoever sent it is told what etcd's members say, if it is still there. */
+  /** Aborts the transfer and responds with etcd's error message. */
   fail(reason: string): void {
     if (this.isOver) return;
     const { receipt } = this;
@@ -222,6 +222,6 @@ class SnapshotReceiver {
     this.isOver = true;
     const { response } = this.parts;
     response.setHeader('Connection', 'close');
-    answerText(response, status, `${text}\n`);
+    sendText(response, status, `${text}\n`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Another member, as this one reaches it. Each side asks the other for two streams, one of appends and one of the rest, and reads them. As
- * long as the other one has not asked, messages to it are posted one by one. What can't be sent is dropped, and raft is told that the member
- * is not reached.
+ * The connections to one peer. Each side requests two streams from the other, one for appends and one for all
+ * other messages. Until the peer has requested its streams, messages to it are sent as individual POSTs. A
+ * message that cannot be sent is dropped, and the peer is reported to Raft as unreachable.
  */
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
@@ -15,11 +15,11 @@ import type { PeerHandler } from '../host/network.ts';
 import {
   headersOf,
   hexOf,
-  type Identity,
+  type PeerIdentity,
   type PeerDialer,
   programIn,
   readReply,
-  refusalOf,
+  describeRejection,
 } from './dialer.ts';
 import {
   AppendEncoder,
@@ -39,12 +39,12 @@ const streamNames: Readonly<Record<StreamKind, string>> = {
   message: 'stream Message',
 };
 
-/** Posts that may be under way, as in etcd's pipeline: 4 at once, and 64 that wait. */
+/** The limit on pending POSTs, as in etcd's pipeline: 4 in flight and 64 queued. */
 const postsMax = 68;
 const postMsMax = 5000;
 
 interface PeerParts {
-  readonly identity: Identity;
+  readonly identity: PeerIdentity;
   readonly dialer: PeerDialer;
   readonly handler: PeerHandler;
   readonly log: Log;
@@ -53,7 +53,7 @@ interface PeerParts {
 export class RemotePeer {
   readonly id: NodeId;
   readonly urls: UrlPicker;
-  /** As it said itself, at its own address: what others say of it counts for nothing. */
+  /** Whether the peer is etcd or detcd. Only the peer's own responses are trusted for this. */
   program: MemberProgram = 'unknown';
   private readonly parts: PeerParts;
   private readonly hex: string;
@@ -89,9 +89,9 @@ export class RemotePeer {
       path: `/raft/stream/${kind}/${hexOf(identity.id, identity.ids)}`,
       headers: () => ({ ...headersOf(identity), 'X-Raft-To': this.hex }),
       newReader,
-      onOpen: (answer) => {
-        this.program = programIn(answer);
-        this.reached();
+      onOpen: (responseHeaders) => {
+        this.program = programIn(responseHeaders);
+        this.markActive();
         const what = `established a TCP streaming connection with peer ${this.hex}`;
         log.line('info', `rafthttp: ${what} (${streamNames[kind]} reader)`);
       },
@@ -100,22 +100,22 @@ export class RemotePeer {
     });
   }
 
-  private reached(): void {
+  private markActive(): void {
     if (!this.isActive) this.parts.log.line('info', `rafthttp: peer ${this.hex} became active`);
     this.isActive = true;
   }
 
-  /** Tells it once, not at every try. `how`: which connection. */
+  /** Logs a failure once instead of on every retry. `how` names the connection. */
   private failed(how: string, reason: string): void {
     if (this.stopped || (!this.isActive && reason === this.lastFailure)) return;
     const { log } = this.parts;
     if (this.isActive) log.line('warning', `rafthttp: peer ${this.hex} became inactive (${how}: ${reason})`);
-    else log.line('warning', `rafthttp: peer ${this.hex} is not reached (${how}: ${reason})`);
+    else log.line('warning', `rafthttp: peer ${this.hex} is unreachable (${how}: ${reason})`);
     this.isActive = false;
     this.lastFailure = reason;
   }
 
-  /** The other member asks for a stream. */
+  /** Attaches a stream that the peer has requested. */
   attach(kind: StreamKind, response: ServerResponse): void {
     const { log } = this.parts;
     this.writers[kind].attach(response, () => {
@@ -159,8 +159,8 @@ export class RemotePeer {
       timeoutMs: postMsMax,
     });
     if (reply?.status === 410) handler.onRemoved();
-    if (reply?.status === 204) this.reached();
-    else this.failed('message', reply === null ? 'no answer' : refusalOf(reply));
+    if (reply?.status === 204) this.markActive();
+    else this.failed('message', reply === null ? 'no response' : describeRejection(reply));
     return reply?.status === 204;
   }
 
@@ -192,9 +192,12 @@ export class RemotePeer {
   }
 }
 
-/** Silence after which a connection is given up: its other end says that it lives three times as often (etcd: ConnReadTimeout). */
-export const silenceMsMax = 5000;
-/** etcd tries again ten times a second. */
+/**
+ * A connection is closed after this long without data (etcd: ConnReadTimeout). Heartbeats are sent three
+ * times as often.
+ */
+export const readTimeoutMs = 5000;
+/** etcd retries every 100 ms. */
 const retryMsMin = 100;
 const retryMsMax = 1000;
 
@@ -204,14 +207,14 @@ interface StreamReaderParts {
   readonly path: string;
   readonly headers: () => Record<string, string>;
   readonly newReader: () => FrameReader;
-  readonly onOpen: (answer: IncomingHttpHeaders) => void;
-  /** What went wrong. A connection that ends without fault is no matter. */
+  readonly onOpen: (responseHeaders: IncomingHttpHeaders) => void;
+  /** Called with the reason a connection failed. */
   readonly onFailed: (reason: string) => void;
-  /** The other member says that this one was removed. */
+  /** Called when the peer reports that this member was removed. */
   readonly onRemoved: () => void;
 }
 
-/** The receiving end of a stream: asks the other member for it, again and again. */
+/** The receiving end of a stream. Requests the stream from the peer and reconnects whenever it ends. */
 class StreamReader {
   private readonly parts: StreamReaderParts;
   private request: ClientRequest | null = null;
@@ -240,7 +243,7 @@ class StreamReader {
       if (reason !== null) this.parts.onFailed(reason);
       this.retry();
     };
-    request.setTimeout(silenceMsMax, () => end('i/o timeout'));
+    request.setTimeout(readTimeoutMs, () => end('i/o timeout'));
     request.on('error', (error) => end(error.message));
     request.on('response', (response) => {
       if (response.statusCode === 200) this.read(response, end);
@@ -258,7 +261,7 @@ class StreamReader {
       try {
         feed.push(chunk);
       } catch (error) {
-        // Whoever sends what can't be read is asked again from the start.
+        // After malformed data, reconnect to start a fresh stream.
         end(reasonOf(error));
       }
     });
@@ -269,9 +272,9 @@ class StreamReader {
   private async refused(response: IncomingMessage): Promise<string | null> {
     const reply = await readReply(response);
     if (reply?.status === 410) this.parts.onRemoved();
-    // It has not heard of this member so far.
+    // The peer does not know this member yet.
     if (reply?.status === 404) return null;
-    return reply === null ? 'no answer' : refusalOf(reply);
+    return reply === null ? 'no response' : describeRejection(reply);
   }
 
   private retry(): void {
@@ -286,12 +289,12 @@ class StreamReader {
   }
 }
 
-/** Bytes that wait for a peer which is slower than its leader; then messages are dropped, as etcd does when 4096 of them wait. */
+/** The send buffer limit for a slow peer. Further messages are dropped, as in etcd when 4096 are queued. */
 const waitingBytesMax = 64 * 1024 * 1024;
-/** A connection that takes nothing for so long is given up (etcd: ConnWriteTimeout). */
+/** A connection that accepts no data for this long is closed (etcd: ConnWriteTimeout). */
 const stalledMsMax = 5000;
 
-/** The sending end of a stream: the other member has asked for it and reads it as long as the connection lives. */
+/** The sending end of a stream. It writes to the response of the peer's long-lived GET request. */
 class StreamWriter {
   private readonly newEncoder: () => StreamEncoder;
   private encoder: StreamEncoder;
@@ -309,7 +312,7 @@ class StreamWriter {
     return this.response !== null;
   }
 
-  /** Takes the place of the connection that was there; `onClosed` is called when this one ends. */
+  /** Replaces the current connection. Calls `onClosed` when the new one closes. */
   attach(response: ServerResponse, onClosed: () => void): void {
     this.close();
     this.encoder = this.newEncoder();
@@ -325,7 +328,7 @@ class StreamWriter {
     response.flushHeaders();
   }
 
-  /** False: nothing was sent, since too much waits. */
+  /** Returns false if the message was dropped because the stream is closed or its buffer is full. */
   write(message: Message): boolean {
     const { response } = this;
     if (response === null || response.writableLength > waitingBytesMax) return false;
@@ -335,7 +338,7 @@ class StreamWriter {
 
   private send(response: ServerResponse, parts: readonly Uint8Array[]): void {
     if (!this.corked) {
-      // What one input brings about leaves in one piece.
+      // Batch all messages from one input into a single write.
       this.corked = true;
       response.cork();
       process.nextTick(() => {
@@ -351,7 +354,7 @@ class StreamWriter {
     });
   }
 
-  /** Call it a few times in the time after which the reader gives up. */
+  /** Must be called several times per read timeout. */
   heartbeat(): void {
     const { response } = this;
     if (response === null) return;
@@ -366,15 +369,21 @@ class StreamWriter {
   }
 }
 
-/** Silence after which the receiver is given up; it may look through the whole database before it answers. */
-const snapshotSilenceMsMax = 30_000;
+/**
+ * The idle timeout for sending a snapshot. It is long because the receiver may scan the whole database before
+ * it responds.
+ */
+const snapshotTimeoutMs = 30_000;
 const sliceBytes = 256 * 1024;
 
-/** The message with its length, then the database as it is. Resolves with null when it was taken, else with the reason. */
+/**
+ * Sends the length-prefixed message, then the raw database. Resolves to null on success, or else to the
+ * reason for the failure.
+ */
 export function postSnapshot(
   dialer: PeerDialer,
   url: string,
-  identity: Identity,
+  identity: PeerIdentity,
   message: Message,
   database: Uint8Array,
 ): Promise<string | null> {
@@ -387,11 +396,11 @@ export function postSnapshot(
   };
   return new Promise((resolve) => {
     const request = dialer.open(url, { method: 'POST', path: '/raft/snapshot', headers });
-    request.setTimeout(snapshotSilenceMsMax, () => request.destroy(new Error('i/o timeout')));
+    request.setTimeout(snapshotTimeoutMs, () => request.destroy(new Error('i/o timeout')));
     request.on('error', (error) => resolve(error.message));
     request.on('response', (response) => {
       void readReply(response).then((reply) => {
-        const refusal = reply === null ? 'no answer' : refusalOf(reply);
+        const refusal = reply === null ? 'no response' : describeRejection(reply);
         resolve(reply?.status === 204 ? null : refusal);
         request.destroy();
       });
@@ -406,7 +415,7 @@ function* slices(parts: readonly Uint8Array[]): Generator<Uint8Array> {
   }
 }
 
-/** The addresses of a member: one is used until it fails. */
+/** Picks one of a peer's URLs and keeps using it until it fails. */
 class UrlPicker {
   private urls: readonly string[];
   private at = 0;
@@ -421,12 +430,12 @@ class UrlPicker {
     this.at = 0;
   }
 
-  /** Null: it has none. */
+  /** Returns null if the peer has no URLs. */
   pick(): string | null {
     return this.urls[this.at % this.urls.length] ?? null;
   }
 
-  /** The address could not be reached: the next one's turn, if it is still this one's. */
+  /** Advances to the next URL if `url` is still the current one. */
   failed(url: string): void {
     if (this.pick() === url) this.at = (this.at + 1) % this.urls.length;
   }

@@ -1,11 +1,15 @@
 /**
- * The bytes of the two streams between members. That of messages is simple: each is a length, big-endian in 64 bits, and a raftpb.Message. That of
- * appends (msgAppV2) leaves out what follows from what came before. A byte says what comes:
+ * The wire formats of the two peer streams.
  *
- *     2  a whole message: term 3, entries 11 and 12 after index 10
- *     1  one entry, 13; commit index 12        it follows the last one, of the same term: nothing else needs to be said
- *     0                                        nothing: the connection lives
- *     2  a whole message: term 4, ...          another term, or a gap: all of it again
+ * On the message stream, each frame is a big-endian 64-bit length followed by a raftpb.Message.
+ *
+ * The append stream (msgAppV2) omits the fields that follow from the previous frame. The first byte gives the
+ * frame type:
+ *
+ *     2  full message: term 3, entries 11 and 12 after index 10
+ *     1  entries only: entry 13, commit index 12     same term, continues the previous frame
+ *     0  heartbeat                                   keeps the connection alive
+ *     2  full message: term 4, ...                   needed after a new term or a gap
  */
 import { bigEndian64 } from '../../base/bytes.ts';
 import { type NodeId, type NodeIdTable, noNode } from '../../base/ids.ts';
@@ -14,14 +18,14 @@ import { emptySnapshot, type Entry } from '../../raft/entry.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
 import { decodeEntry, encodeEntry, encodeWith, readMessage, writeMessage } from '../../raft/wire.ts';
 
-/** etcd takes no longer message either. */
+/** The same limit as etcd's. */
 export const messageBytesMax = 512 * 1024 * 1024;
 const Kind = { heartbeat: 0, entries: 1, message: 2 } as const;
 const heartbeatBytes = Uint8Array.of(Kind.heartbeat);
 const entriesByte = Uint8Array.of(Kind.entries);
 const messageByte = Uint8Array.of(Kind.message);
 
-/** Entries of one append: each is at least two fields. */
+/** The limit on entries per append. Each entry takes at least 4 bytes (two fields). */
 const entriesMax = messageBytesMax / 4;
 
 export class AppendEncoder implements StreamEncoder {
@@ -61,13 +65,13 @@ export class AppendEncoder implements StreamEncoder {
   }
 }
 
-/** Who is at the two ends of a stream, which does not repeat it. */
+/** The two members that a stream connects. Entries-only frames omit them. */
 interface StreamEnds {
   readonly local: NodeId;
   readonly remote: NodeId;
 }
 
-/** Throws ProtobufError and RangeError on bytes that are no such stream. */
+/** Throws ProtobufError or RangeError on malformed input. */
 export function* readAppends(
   ids: NodeIdTable,
   { local: to, remote: from }: StreamEnds,
@@ -94,14 +98,14 @@ export function* readAppends(
       term = message.term;
       if (message.type === MessageType.app) index = message.entries.at(-1)?.index ?? message.index;
       onMessage(message);
-    } else throw new RangeError(`an append stream with a frame of kind ${kind}`);
+    } else throw new RangeError(`unknown frame type ${kind} on an append stream`);
   }
 }
 
-/** How one kind of stream writes messages. */
+/** Encodes messages for one kind of stream. */
 export interface StreamEncoder {
   encode(message: Message): readonly Uint8Array[];
-  /** What says only that the connection lives. */
+  /** Returns a keep-alive frame. */
   heartbeat(): Uint8Array;
 }
 
@@ -126,7 +130,7 @@ export class MessageEncoder implements StreamEncoder {
   }
 }
 
-/** Throws ProtobufError and RangeError on bytes that are no such stream. */
+/** Throws ProtobufError or RangeError on malformed input. */
 export function* readMessages(ids: NodeIdTable, onMessage: (message: Message) => void): FrameReader {
   for (;;) {
     const message = yield* readFramedMessage(ids);
@@ -134,7 +138,7 @@ export function* readMessages(ids: NodeIdTable, onMessage: (message: Message) =>
   }
 }
 
-/** One message with its length. */
+/** Reads one length-prefixed message. */
 export function* readFramedMessage(ids: NodeIdTable): Generator<number, Message | null, Uint8Array> {
   const length = yield* readLength(messageBytesMax);
   return decodePeerMessage(yield length, ids);
@@ -144,16 +148,16 @@ function isLinkHeartbeat({ type, from, to }: Message): boolean {
   return type === MessageType.heartbeat && from === noNode && to === noNode;
 }
 
-/** Reads a stream of frames: yields how many bytes it wants next, and is given exactly those. */
+/** An incremental parser. It yields the number of bytes it needs and is resumed with exactly that many. */
 export type FrameReader = Generator<number, void, Uint8Array>;
 const noBytes = new Uint8Array(0);
 
-/** The same bytes as the core takes them: a Buffer's `slice` is no copy. */
+/** Returns a plain Uint8Array view. The core expects `slice` to copy, which Buffer's does not. */
 export function plainBytes({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-/** Gives a frame reader the bytes that it wants, however they arrive. */
+/** Buffers incoming chunks and feeds a `FrameReader` the byte counts that it requests. */
 export class ByteFeed {
   private readonly reader: FrameReader;
   private wanted = 0;
@@ -172,14 +176,14 @@ export class ByteFeed {
     else this.wanted = value as number;
   }
 
-  /** Throws what the reader throws. */
+  /** Propagates errors from the reader. */
   push(chunk: Uint8Array): void {
     this.rest.push(plainBytes(chunk));
     this.held += chunk.length;
     while (!this.ended && this.held >= this.wanted) this.want(this.reader.next(this.take(this.wanted)));
   }
 
-  /** What came and was not asked for. */
+  /** Removes and returns the bytes that the reader has not consumed. */
   takeRest(): Uint8Array {
     return this.take(this.held);
   }
@@ -201,7 +205,7 @@ export class ByteFeed {
   }
 }
 
-/** The reader of one big-endian 64-bit length, which must not exceed the limit. Throws RangeError. */
+/** Reads a big-endian 64-bit length. Throws RangeError if it exceeds `limit`. */
 function* readLength(limit: number): Generator<number, number, Uint8Array> {
   const bytes = yield 8;
   const length = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0));
@@ -209,7 +213,7 @@ function* readLength(limit: number): Generator<number, number, Uint8Array> {
   return length;
 }
 
-/** What etcd 3.4 sends to other members; the rest is between raft and its own member. */
+/** The message types that etcd 3.4 sends to peers. All other types are local to a member. */
 const networkTypes: ReadonlySet<number> = new Set([
   MessageType.prop,
   MessageType.app,
@@ -232,7 +236,8 @@ export function encodePeerMessage(message: Message, ids: NodeIdTable): Uint8Arra
 }
 
 /**
- * Null for a type that has no business on the network. Entry and snapshot data are views of `bytes`. Throws ProtobufError.
+ * Returns null for a local-only message type. Entry and snapshot data are views of `bytes`. Throws
+ * ProtobufError.
  */
 export function decodePeerMessage(bytes: Uint8Array, ids: NodeIdTable): Message | null {
   if (!networkTypes.has(typeOf(bytes))) return null;
@@ -243,7 +248,7 @@ export function decodePeerMessage(bytes: Uint8Array, ids: NodeIdTable): Message 
   return message;
 }
 
-/** -1: it names none. */
+/** Returns -1 if the message has no type field. */
 function typeOf(bytes: Uint8Array): number {
   const reader = new ProtobufReader(bytes);
   while (reader.next()) {

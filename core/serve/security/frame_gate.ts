@@ -1,16 +1,18 @@
 /**
- * Keeps frames of a wrong size from Node's HTTP/2. Before nghttp2 1.68.1, and so in Node.js 20, such a frame behind one that ends the session fails
- * an assertion in C: the process is gone, and nothing can catch that (CVE-2026-27135).
+ * Filters out HTTP/2 frames of invalid size before they reach Node. In nghttp2 before 1.68.1, as shipped with
+ * Node.js 20, such a frame after one that ends the session fails a C assertion and aborts the process
+ * (CVE-2026-27135).
  *
- *     socket  ->  gate: reads the nine bytes before each frame  ->  node:http2, gRPC
+ *     socket -> FrameGate (checks each 9-byte frame header) -> node:http2
  *
- * No client sends such a frame, so its connection is closed. The gate costs time; where Node has the mended library there is none.
+ * No valid client sends such a frame, so the gate closes the connection. The gate costs CPU time, so it is
+ * skipped if nghttp2 has the fix.
  */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 
 export const prefaceBytes = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'.length;
-/** HTTP/2 frames: 24 bits of length, type, flags, 32 bits of stream. */
+/** An HTTP/2 frame header: 24-bit length, type, flags and 32-bit stream id. */
 export const frameHeaderBytes = 9;
 export const FrameType = {
   headers: 1,
@@ -28,7 +30,7 @@ export const acknowledged = 0x01;
 export const padded = 0x08;
 export const withPriority = 0x20;
 
-/** RFC 9113, section 6; RFC 7838; RFC 9218. */
+/** Whether `length` is valid for the frame type (RFC 9113 section 6, RFC 7838, RFC 9218). */
 function fits(type: number, flags: number, length: number): boolean {
   switch (type) {
     case FrameType.headers:
@@ -53,11 +55,11 @@ function fits(type: number, flags: number, length: number): boolean {
 }
 
 const [major = 0, minor = 0, patch = 0] = (process.versions['nghttp2'] ?? '').split('.').map(Number);
-const isMended = (major - 1 || minor - 68 || patch - 1) >= 0;
+const isNghttp2Fixed = (major - 1 || minor - 68 || patch - 1) >= 0;
 
-/** What gRPC is to be given for a connection of which nothing was read yet. */
+/** Wraps an unread connection in a `FrameGate` if this Node version needs one. */
 export function gated(socket: Socket): Duplex {
-  return isMended ? socket : new FrameGate(socket);
+  return isNghttp2Fixed ? socket : new FrameGate(socket);
 }
 
 class FrameGate extends Duplex {
@@ -95,7 +97,7 @@ class FrameGate extends Duplex {
     this.socket.resume();
   }
 
-  /** A write that fails closes the socket, which is told above. */
+  /** Ignores write errors: they close the socket, which destroys the gate. */
   override _writev(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
     this.socket.write(Buffer.concat(chunks.map(({ chunk }) => chunk)), () => done());
   }

@@ -1,11 +1,11 @@
 import { compareSync, hashSync } from 'bcryptjs';
 
-/** Work on a password that takes as long as bcrypt's cost says: 100 ms at 10, twice that at 11. */
+/** A bcrypt operation. It takes about 100 ms at cost 10 and doubles with each increment. */
 export type HashTask =
   | { readonly kind: 'hash'; readonly password: string; readonly cost: number }
   | { readonly kind: 'compare'; readonly password: string; readonly hash: string };
 
-/** What goes to a thread, and comes back. */
+/** A task as posted to a worker thread. `id` matches it to its result. */
 export interface NumberedTask {
   readonly id: number;
   readonly task: HashTask;
@@ -16,16 +16,16 @@ export interface NumberedResult {
   readonly result: HashResult;
 }
 
-/** A hash, or whether the password is the hash's. */
+/** The hash, or whether the password matches. */
 export type HashResult = string | boolean;
 
-/** Does it here and now. */
+/** Runs the task synchronously. */
 export function doHashTask(task: HashTask): HashResult {
   if (task.kind === 'hash') return hashSync(task.password, task.cost);
   try {
     return compareSync(task.password, task.hash);
   } catch {
-    // What something else made matches nothing.
+    // A malformed hash matches no password.
     return false;
   }
 }

@@ -1,4 +1,4 @@
-/** The threads of HashThreads run this. */
+/** The entry point of the `HashThreads` workers. */
 import { parentPort } from 'node:worker_threads';
 import { doHashTask, type NumberedResult, type NumberedTask } from './hash_task.ts';
 

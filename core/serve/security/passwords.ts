@@ -1,12 +1,14 @@
 /**
- * bcrypt for a member that must not wait for it: a hash takes 100 ms, and the core handles one input at a time. So threads do the work, and the
- * member finds it done when it asks:
+ * Runs bcrypt off the main thread. A hash takes 100 ms and the core is synchronous, so worker threads compute
+ * each result before the member needs it:
  *
- *     user add, passwd    a thread makes the hash; then the member gets the request, asks for the hash, and it is there
- *     signing in          the member gets the request, asks whether password and hash fit, hears no, and refuses;
- *                         a thread compares the two; the member gets the same request again, and now hears the truth
+ * - Adding a user or changing a password: a worker hashes the password. Then the request is submitted, and
+ *   `hash` returns the cached result.
+ * - Authenticating: the request is submitted, and `matches` records the hash and returns false. A worker
+ *   compares the two. Then the request is submitted again, and `matches` returns the real result.
  *
- * Hashes are etcd's: members of both can check each other's. Only what an etcd 3.4 has proposed with the password itself is hashed in one go.
+ * The hashes are compatible with etcd's. Only a plaintext password proposed by an etcd 3.4 peer is hashed on
+ * the main thread.
  */
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
@@ -17,7 +19,7 @@ import { type ByteString, emptyByteString, fromText, toText } from '../../base/b
 import type { PasswordHasher } from '../../store/auth/tokens.ts';
 import { RequestFailure } from '../config/errors.ts';
 import { startThread } from '../config/package_root.ts';
-import { asMember } from './strangers.ts';
+import { asMember } from './fault_isolation.ts';
 import {
   doHashTask,
   type HashResult,
@@ -26,16 +28,19 @@ import {
   type NumberedTask,
 } from './hash_task.ts';
 
-type Answer = (response: ClientResponse) => void;
-/** Hands a request to the member. */
-type Submit = (answer: Answer) => void;
+type Respond = (response: ClientResponse) => void;
+/** Submits a request to the member. */
+type Submit = (respond: Respond) => void;
 
 export class Passwords implements PasswordHasher {
   private readonly cost: number;
   private readonly threads: Pick<HashThreads, 'run' | 'close'>;
-  /** By password, for requests on their way. */
+  /** Precomputed hashes for pending requests, by password. */
   private readonly hashes = new Map<ByteString, ByteString[]>();
-  /** By password: the hashes that the member asked about, with the outcome; null as long as it is open. */
+  /**
+   * Comparison results by password and hash. Null means that the member needs a result that is not computed
+   * yet.
+   */
   private readonly compared = new Map<ByteString, Map<ByteString, boolean | null>>();
 
   constructor(cost: number, threads: Pick<HashThreads, 'run' | 'close'> = new HashThreads()) {
@@ -43,7 +48,7 @@ export class Passwords implements PasswordHasher {
     this.threads = threads;
   }
 
-  // --- asked by the member
+  // --- Called by the member
 
   hash(password: ByteString): ByteString {
     const known = this.hashes.get(password)?.shift();
@@ -60,52 +65,55 @@ export class Passwords implements PasswordHasher {
     return outcome === true;
   }
 
-  // --- asked by the host
+  // --- Called by the host
 
-  /** Hands the request over by `submit`, perhaps later or more than once, so that the member finds what it needs. */
-  prepare(request: ClientRequest, submit: Submit, answer: Answer): void {
+  /**
+   * Does the bcrypt work that the request needs and submits it. `submit` may be called later, or more than
+   * once.
+   */
+  prepare(request: ClientRequest, submit: Submit, respond: Respond): void {
     const password = newPasswordOf(request);
-    if (password !== null) this.withHash(password, submit, answer);
-    else if (request.kind === 'authenticate') this.signIn(request.authenticate.password, submit, answer);
-    else submit(answer);
+    if (password !== null) this.withHash(password, submit, respond);
+    else if (request.kind === 'authenticate') this.signIn(request.authenticate.password, submit, respond);
+    else submit(respond);
   }
 
   private hashTask(password: ByteString): HashTask {
     return { kind: 'hash', password: toText(password), cost: this.cost };
   }
 
-  private withHash(password: ByteString, submit: Submit, answer: Answer): void {
+  private withHash(password: ByteString, submit: Submit, respond: Respond): void {
     const handOver = (result: HashResult): void => {
       const hash = fromText(String(result));
       this.hashes.set(password, [...(this.hashes.get(password) ?? []), hash]);
       submit((response) => {
         this.forgetHash(password, hash);
-        answer(response);
+        respond(response);
       });
     };
-    this.threads.run(this.hashTask(password)).then(handOver, refusing(answer));
+    this.threads.run(this.hashTask(password)).then(handOver, refusing(respond));
   }
 
-  /** A request that was refused has not taken it. */
+  /** Discards the hash, which a rejected request has not consumed. */
   private forgetHash(password: ByteString, hash: ByteString): void {
     const left = this.hashes.get(password)?.filter((one) => one !== hash) ?? [];
     if (left.length === 0) this.hashes.delete(password);
     else this.hashes.set(password, left);
   }
 
-  private signIn(password: ByteString, submit: Submit, answer: Answer): void {
+  private signIn(password: ByteString, submit: Submit, respond: Respond): void {
     submit((response) => {
       const open = [...(this.compared.get(password) ?? [])].filter(([, outcome]) => outcome === null);
       if (!isRefused(response) || open.length === 0) {
         this.compared.delete(password);
-        answer(response);
+        respond(response);
         return;
       }
       Promise.all(open.map(([hash]) => this.compare(hash, password))).then(
-        () => this.signIn(password, submit, answer),
+        () => this.signIn(password, submit, respond),
         (failure: unknown) => {
           this.compared.delete(password);
-          refusing(answer)(failure);
+          refusing(respond)(failure);
         },
       );
     });
@@ -122,17 +130,17 @@ export class Passwords implements PasswordHasher {
     this.compared.set(password, outcomes);
   }
 
-  /** Whoever waits is told that the member stops. */
+  /** Rejects all pending tasks with `errors.stopped`. */
   close(): void {
     this.threads.close();
   }
 }
 
-/** Answers with what a promise was rejected with. */
-function refusing(answer: Answer): (failure: unknown) => void {
+/** Returns a rejection handler that sends a RequestFailure as the response. */
+function refusing(respond: Respond): (failure: unknown) => void {
   return (failure) => {
     if (!(failure instanceof RequestFailure)) throw failure;
-    answer(failure.response);
+    respond(failure.response);
   };
 }
 
@@ -140,7 +148,7 @@ function isRefused(response: ClientResponse): boolean {
   return response.kind === 'error' && response.message === errors.authFailed.message;
 }
 
-/** The password that is to be stored as a hash; null if there is none. */
+/** Returns the password that the request sets, or null if it sets none. */
 function newPasswordOf(request: ClientRequest): ByteString | null {
   if (request.kind === 'user_change_password')
     return request.user_change_password.password ?? emptyByteString;
@@ -148,12 +156,14 @@ function newPasswordOf(request: ClientRequest): ByteString | null {
   return request.user_add.password ?? emptyByteString;
 }
 
-/** Passwords are rare: more threads than this would take the cores from everything else. */
+/** Password operations are rare, and more threads would starve other work. */
 const threadsMax = 2;
-/** Tasks that may wait. At 100 ms each and two threads the last one is done before a client's 7 s are over. */
+/**
+ * The queue limit. At 100 ms per task on two threads, the last task finishes within the 7 s request timeout.
+ */
 export const waitingTasksMax = 128;
 
-interface Waiting {
+interface PendingTask {
   readonly task: HashTask;
   readonly resolve: (result: HashResult) => void;
   readonly reject: (failure: RequestFailure) => void;
@@ -161,20 +171,20 @@ interface Waiting {
 
 interface Thread {
   readonly worker: Worker;
-  /** Null: it has nothing to do. */
-  current: (Waiting & { readonly id: number }) | null;
+  /** Null while the thread is idle. */
+  current: (PendingTask & { readonly id: number }) | null;
 }
 
-/** bcrypt in threads of their own, which start when there is something to do: in one go it would hold everything else up. */
+/** A pool of worker threads for bcrypt, started on demand. */
 export class HashThreads {
   private readonly threads: Thread[] = [];
-  private readonly waiting: Waiting[] = [];
+  private readonly waiting: PendingTask[] = [];
   private readonly size = Math.min(threadsMax, availableParallelism());
   private lastId = 0;
   private isClosed = false;
   private isBroken = false;
 
-  /** Rejects with RequestFailure: too many wait already, or the member stops. */
+  /** Rejects with RequestFailure if the queue is full or the member is stopping. */
   run(task: HashTask): Promise<HashResult> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) reject(new RequestFailure(errors.stopped));
@@ -195,7 +205,7 @@ export class HashThreads {
       const thread = this.threads.find(({ current }) => current === null) ?? this.start();
       if (thread === null) return;
       const id = ++this.lastId;
-      const taken = assertDefined(this.waiting.shift(), 'a task that waits');
+      const taken = assertDefined(this.waiting.shift(), 'a queued task');
       thread.current = { ...taken, id };
       const message: NumberedTask = { id, task: taken.task };
       // oxlint-disable-next-line unicorn/require-post-message-target-origin
@@ -205,11 +215,11 @@ export class HashThreads {
 
   private start(): Thread | null {
     if (this.threads.length >= this.size) return null;
-    // It outlives who asks first.
+    // The thread outlives the connection that caused it to start.
     const worker = asMember(() => startThread('hash'));
     const thread: Thread = { worker, current: null };
     this.threads.push(thread);
-    // A member's end does not wait for it.
+    // Don't keep the process alive.
     worker.unref();
     worker.on('message', ({ id, result }: NumberedResult) => {
       const { current } = thread;
@@ -222,7 +232,7 @@ export class HashThreads {
     return thread;
   }
 
-  /** Threads can't be had: better slow than not at all. */
+  /** Falls back to hashing on the main thread after a worker fails. */
   private onBroken(): void {
     if (this.isClosed) return;
     this.isBroken = true;
@@ -233,7 +243,7 @@ export class HashThreads {
     this.next();
   }
 
-  /** Whoever waits is told that the member stops. */
+  /** Rejects all pending tasks with `errors.stopped`. */
   close(): void {
     this.isClosed = true;
     const unfinished = this.waiting.splice(0);

@@ -1,29 +1,32 @@
-/** Certificates for the addresses of clients and of other members: from the files that the flags name, or made by the member itself (--auto-tls). */
+/** Loads TLS certificates for client and peer URLs from files, or generates self-signed ones (--auto-tls). */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'node:tls';
 import { ConfigError, reasonOf } from '../config/errors.ts';
 import type { ListenUrl, TlsFiles } from '../config/serve_config.ts';
 
-/** etcd serves its own certificates for a year. */
+/** As in etcd, self-signed certificates are valid for a year. */
 const validDays = 365;
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** Where certificates that a member makes itself are kept. */
-function autoDirectory(dataDirectory: string, whose: 'client' | 'peer'): string {
-  return join(dataDirectory, 'fixtures', whose);
+/** The directory that holds generated certificates. */
+function autoDirectory(dataDirectory: string, role: 'client' | 'peer'): string {
+  return join(dataDirectory, 'fixtures', role);
 }
 
-/** What https addresses are served with; null if none is. Throws ConfigError, which names the file. */
+/**
+ * Returns the server TLS options, or null if no URL is https. Throws a ConfigError that names the invalid
+ * file.
+ */
 export async function tlsOptions(
   files: TlsFiles,
   urls: readonly ListenUrl[],
   dataDirectory: string,
-  whose: 'client' | 'peer',
+  role: 'client' | 'peer',
 ): Promise<TlsOptions | null> {
   if (!urls.some(({ isSecure }) => isSecure)) return null;
   const given = files.certFile !== '';
-  const directory = autoDirectory(dataDirectory, whose);
+  const directory = autoDirectory(dataDirectory, role);
   if (!given) await makeCertificate(directory, urls);
   const certFile = given ? files.certFile : join(directory, 'cert.pem');
   const keyFile = given ? files.keyFile : join(directory, 'key.pem');
@@ -31,7 +34,8 @@ export async function tlsOptions(
     cert: readPem(certFile),
     key: readPem(keyFile),
     minVersion: 'TLSv1.2',
-    // As in etcd: authorities ask for a certificate by themselves; the flag makes its name a user's, too.
+    // As in etcd, a trusted CA alone makes client certificates mandatory. --client-cert-auth also maps their
+    // names to users.
     ...(files.clientCertAuth || files.trustedCaFile !== ''
       ? { ca: readPem(files.trustedCaFile), requestCert: true, rejectUnauthorized: true }
       : {}),
@@ -46,8 +50,8 @@ export async function tlsOptions(
 }
 
 /**
- * What other members are dialed with: the certificate that this one serves or was given, and whose certificates it trusts. Certificates
- * that members make themselves are nobody's, so with them nothing is checked, as in etcd. Null: as the machine trusts others.
+ * Returns the TLS options for dialing peers: this member's certificate and its trusted CAs. As in etcd, peers
+ * are not verified with --peer-auto-tls. Returns null to use the defaults.
  */
 export function dialOptions(files: TlsFiles, server: TlsOptions | null): ConnectionOptions | null {
   const { certFile, keyFile, trustedCaFile, auto } = files;
@@ -69,7 +73,7 @@ function readPem(path: string): Buffer {
   }
 }
 
-/** Makes a certificate for the addresses unless there is one (etcd: SelfCert). */
+/** Generates a self-signed certificate for the URLs unless one exists (etcd: SelfCert). */
 async function makeCertificate(directory: string, urls: readonly ListenUrl[]): Promise<void> {
   if (existsSync(join(directory, 'cert.pem')) && existsSync(join(directory, 'key.pem'))) return;
   const hosts = [...new Set(urls.map(({ host }) => host))];

@@ -1,6 +1,6 @@
 /**
- * Who a client is, beyond the simple tokens that the core makes itself: users that the names in certificates stand for (--client-cert-auth), and
- * signatures of tokens (--auth-token jwt,...).
+ * Authentication beyond the core's simple tokens: client certificate names (--client-cert-auth) and JWT
+ * signatures (--auth-token jwt,...).
  */
 import {
   constants,
@@ -15,7 +15,7 @@ import {
 } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type ByteString, fromBytes, fromText, toBytes } from '../../base/bytes.ts';
-import type { AuthAnswer } from '../../store/auth/errors.ts';
+import type { AuthResult } from '../../store/auth/errors.ts';
 import type {
   AuthInfo,
   JwtAlgorithm,
@@ -27,8 +27,9 @@ import { ConfigError, reasonOf } from '../config/errors.ts';
 import type { AuthTokenOptions } from '../config/serve_config.ts';
 
 /**
- * With --client-cert-auth a client that sends no token is the user whom its certificate names (etcd: the common name). It gets a token that only
- * this process can make, for which the member asks as for any other; the tokens of users are the inner provider's.
+ * With --client-cert-auth, a client that sends no token is identified by its certificate's common name. This
+ * provider wraps that name in a token that only this process can create, so the member can treat it like any
+ * other token. All other tokens go to the inner provider.
  */
 export class CertificateNames implements TokenProvider {
   private readonly inner: TokenProvider;
@@ -38,7 +39,7 @@ export class CertificateNames implements TokenProvider {
     this.inner = inner;
   }
 
-  /** Stands for the certificate's name within this process. */
+  /** Returns a token for the common name that is valid only in this process. */
   tokenFor(commonName: string): ByteString {
     return fromText(this.mark + commonName);
   }
@@ -59,7 +60,7 @@ export class CertificateNames implements TokenProvider {
     return this.inner.newSimpleToken();
   }
 
-  assign(grant: TokenGrant): AuthAnswer<ByteString> {
+  assign(grant: TokenGrant): AuthResult<ByteString> {
     return this.inner.assign(grant);
   }
 
@@ -79,7 +80,10 @@ export class CertificateNames implements TokenProvider {
 
 type JwtFiles = Pick<Extract<AuthTokenOptions, { kind: 'jwt' }>, 'algorithm' | 'publicKey' | 'privateKey'>;
 
-/** Signatures after RFC 7518 with the keys of --auth-token. Throws ConfigError if a file holds no such key. */
+/**
+ * Creates an RFC 7518 signer from the key files of --auth-token. Throws ConfigError if a file has no suitable
+ * key.
+ */
 export function jwtSigner({ algorithm, publicKey, privateKey }: JwtFiles): JwtSigner {
   if (algorithm.startsWith('HS')) return sharedSecret(algorithm, readKeyFile(privateKey ?? ''));
   const secret = privateKey === null ? null : keyOf(privateKey, algorithm, createPrivateKey);

@@ -1,11 +1,11 @@
 /**
- * etcd's storage backend: a database whose writes gather in a batch.
+ * etcd's storage backend: a database with batched writes.
  *
- * A client's answer rests on the log, not on this file, so the batch is committed only every so often: every `batchIntervalMs`,
- * and as soon as it holds enough operations. What a crash takes from here is applied once more from the log; `ConsistentIndex`
- * says from where on.
+ * Durability comes from the WAL, not from this file. So the batch is committed only every `batchIntervalMs`,
+ * or when it reaches `batchOperationsMax` operations. Writes lost in a crash are reapplied from the log,
+ * starting after the saved `ConsistentIndex`.
  *
- * One commit is under way at a time; meanwhile the next batch fills.
+ * At most one commit is in progress. The next batch fills in the meantime.
  */
 import { assert, AssertionError } from '../../base/assert.ts';
 import { bigEndian64, type ByteString, compareStrings, fromBigEndian64, fromText } from '../../base/bytes.ts';
@@ -19,20 +19,21 @@ import { sequentialFillPercent, type WriteBucket } from './write_bucket.ts';
 
 /** Called by the backend; see ConsistentIndex. */
 export interface BackendHooks {
-  /** An apply has just taken the batch lock. */
+  /** Called right after an apply takes the batch lock. */
   onLockForApply(): void;
-  /** The transaction is about to be committed, whatever the reason: its last chance to put something. */
+  /** Called before every commit. The hook may add writes to the transaction. */
   onPreCommit(tx: BatchTx): void;
 }
 
 interface BackendOptions {
   /**
-   * A disk token that the backend uses for its own steps; the member hands its completions to `onDisk`. One that replaces
-   * another (a snapshot was received) needs a token of its own while steps of the other may still complete.
+   * The token for the backend's internal syncs. The member must pass their completions to `onDisk`. A backend
+   * that replaces another one after a snapshot needs a different token, because the old one's syncs may still
+   * complete.
    */
   readonly stepToken: Token;
   readonly hooks?: BackendHooks;
-  /** Of a file that is made; one that is there keeps its own. */
+  /** Page size for a new file. An existing file keeps its own. */
   readonly pageBytes?: number;
   readonly batchOperationsMax?: number;
   readonly failpoint?: Failpoint<BackendSite>;
@@ -42,35 +43,38 @@ interface BackendOptions {
 interface Batch {
   readonly transaction: WriteTx;
   readonly tx: BatchTx;
-  /** What readers do not see in the last commit yet, but for the transaction's latest writes: those are added when somebody reads. */
+  /** Uncommitted writes that readers must see. `read` first adds the latest ones from `tx.writes`. */
   readonly buffers: Map<ByteString, BucketBuffer>;
   /** Tokens that wait for this batch to be durable. */
   readonly waiting: Token[];
 }
 
-/** Call `onInterval` every `batchIntervalMs`. */
+/** The backend. Its owner must call `onInterval` every `batchIntervalMs`. */
 export class Backend {
   private readonly disk: Disk;
   private readonly path: string;
   private readonly database: Database;
   private readonly hooks: BackendHooks | null;
   private readonly operationsMax: number;
-  private readonly pass: Failpoint<BackendSite>;
+  private readonly failpoint: Failpoint<BackendSite>;
   private readonly bugs: BugSwitches;
-  /** Two planted bugs of the readers' buffer. */
+  /** Two injected bugs in the read buffers. */
   private readonly hidesDeletes: boolean;
   private readonly reusesBuffers: boolean;
-  /** With one of them readers' buffers are filled at each unlock, as in etcd, else when somebody reads. */
-  private readonly showsAtOnce: boolean;
+  /**
+   * With either bug, every unlock fills the read buffers, as in etcd. Otherwise they are filled lazily on
+   * read.
+   */
+  private readonly publishesEagerly: boolean;
   private batch: Batch;
   private locked = false;
-  /** Under the lock: how many of the transaction's writes were there before it. */
+  /** While locked: the length of `tx.writes` when the lock was taken. */
   private unlockedWrites = 0;
   private closed = false;
-  /** The batch is to be committed as soon as the commit under way is durable. */
+  /** Commit the batch as soon as the commit in progress is durable. */
   private commitWanted = false;
   private defragmentWanted = false;
-  /** Tokens that wait for the commit under way. */
+  /** Tokens that wait for the commit in progress. */
   private waitingForDurable: readonly Token[] = [];
 
   private constructor(disk: Disk, path: string, database: Database, options: BackendOptions) {
@@ -79,15 +83,15 @@ export class Backend {
     this.database = database;
     this.hooks = options.hooks ?? null;
     this.operationsMax = options.batchOperationsMax ?? batchOperationsMax;
-    this.pass = options.failpoint ?? noFailpoint;
+    this.failpoint = options.failpoint ?? noFailpoint;
     this.bugs = options.bugs ?? noBugs;
     this.hidesDeletes = this.bugs.has('deletes-hidden-from-readers');
     this.reusesBuffers = this.bugs.has('emptied-buffer-returns');
-    this.showsAtOnce = this.hidesDeletes || this.reusesBuffers;
+    this.publishesEagerly = this.hidesDeletes || this.reusesBuffers;
     this.batch = this.newBatch();
   }
 
-  /** Opens or makes the database file; its directory must exist. Throws BackendError and DiskError. */
+  /** Opens or creates the database file. Its directory must exist. Throws BackendError and DiskError. */
   static open(disk: Disk, path: string, options: BackendOptions): Backend {
     const { stepToken, failpoint, bugs, pageBytes } = options;
     const database = Database.open(disk, path, stepToken, failpoint, bugs, pageBytes);
@@ -96,9 +100,12 @@ export class Backend {
 
   // --- writing
 
-  /** Takes the batch lock for changes that no log entry asked for. The transaction is valid until `unlock`. */
+  /**
+   * Takes the batch lock for writes that do not come from a log entry. The transaction is valid until
+   * `unlock`.
+   */
   lock(): BatchTx {
-    assert(!this.locked && !this.closed, 'the batch lock is free');
+    assert(!this.locked && !this.closed, 'the batch lock must be free and the backend open');
     this.locked = true;
     this.unlockedWrites = this.batch.tx.writes.length;
     return this.batch.tx;
@@ -111,18 +118,18 @@ export class Backend {
     return tx;
   }
 
-  /** Shows the changes to readers from now on, and commits a batch that is large enough. */
+  /** Releases the lock and makes the writes visible to readers. Commits the batch if it is full. */
   unlock(): void {
-    assert(this.locked, 'the batch lock is held');
+    assert(this.locked, 'the batch lock must be held');
     this.locked = false;
-    this.pass('beforeWritebackBuf');
-    if (this.showsAtOnce) this.showWrites();
-    this.pass('afterWritebackBuf');
+    this.failpoint('beforeWritebackBuf');
+    if (this.publishesEagerly) this.publishWrites();
+    this.failpoint('afterWritebackBuf');
     if (this.batch.tx.pending >= this.operationsMax) this.commit();
   }
 
-  /** Adds to the readers' buffers what was unlocked since the last time. */
-  private showWrites(): void {
+  /** Moves completed (unlocked) writes into the read buffers. */
+  private publishWrites(): void {
     const { tx, buffers } = this.batch;
     const { hidesDeletes } = this;
     const writes = tx.writes.splice(0, this.locked ? this.unlockedWrites : tx.writes.length);
@@ -139,7 +146,7 @@ export class Backend {
     const last = writes.at(-1);
     if (last !== undefined) {
       const seen = buffers.get(last.bucket)?.get(last.key);
-      assert(seen === last.value, 'readers see what was written, and what was deleted they do not');
+      assert(seen === last.value, 'the read buffer must reflect the last put or delete');
     }
     if (this.reusesBuffers) {
       const written = new Set(writes.map(({ bucket }) => bucket));
@@ -150,20 +157,20 @@ export class Backend {
   private runHook(): void {
     const forgotten = this.defragmentWanted && this.bugs.has('defrag-forgets-index');
     if (!forgotten) this.hooks?.onPreCommit(this.batch.tx);
-    if (this.showsAtOnce) this.showWrites();
+    if (this.publishesEagerly) this.publishWrites();
   }
 
-  /** Commits what the batch holds, if anything. */
+  /** Commits the batch if it is not empty. */
   onInterval(): void {
     if (this.batch.tx.pending > 0) this.commit();
   }
 
   /**
-   * Forces a commit, also of what only the pre-commit hook puts. The token, if given, completes when everything written so far
-   * is durable.
+   * Forces a commit, even if only the pre-commit hook writes. The token, if given, completes when everything
+   * written so far is durable.
    */
   commit(token?: Token): void {
-    assert(!this.locked && !this.closed, 'no commit under the batch lock or after the end');
+    assert(!this.locked && !this.closed, 'cannot commit while the batch lock is held or after close');
     this.runHook();
     const { batch, database } = this;
     if (batch.tx.pending === 0) {
@@ -178,23 +185,23 @@ export class Backend {
   }
 
   /**
-   * Rewrites the database without its free pages, into a new file that takes the old one's name. Unless a commit is under way,
-   * what the batch holds is committed first, as etcd does. What is written until then is committed by the new file itself. The
-   * token, if given, completes when the new file is durable.
+   * Rewrites the database without free pages into a new file, which replaces the old one. As in etcd, the
+   * batch is committed first, unless a commit is in progress. The new file includes any writes made before
+   * the copy starts. The token, if given, completes when the new file is durable.
    */
   defragment(token?: Token): void {
     this.defragmentWanted = true;
     this.commit();
     if (token !== undefined) this.batch.waiting.push(token);
-    this.goOn();
+    this.startPendingWork();
   }
 
   private startCommit(): void {
     this.commitWanted = false;
-    this.pass('commitBeforePreCommitHook');
+    this.failpoint('commitBeforePreCommitHook');
     const { transaction } = this.endBatch();
-    this.pass('commitAfterPreCommitHook');
-    this.pass('beforeCommit');
+    this.failpoint('commitAfterPreCommitHook');
+    this.failpoint('beforeCommit');
     this.database.commit(transaction);
     this.batch = this.newBatch();
   }
@@ -203,12 +210,12 @@ export class Backend {
     this.commitWanted = false;
     const { transaction } = this.endBatch();
     this.defragmentWanted = false;
-    this.pass('defragBeforeCopy');
+    this.failpoint('defragBeforeCopy');
     this.database.replace(transaction);
     this.batch = this.newBatch();
   }
 
-  /** The one way out of a batch, so that no commit lacks what the hook puts. */
+  /** Ends the batch. Every commit goes through here, so none can miss the pre-commit hook. */
   private endBatch(): Batch {
     this.runHook();
     const { batch } = this;
@@ -217,9 +224,9 @@ export class Backend {
   }
 
   private newBatch(): Batch {
-    this.pass('beforeStartDBTxn');
+    this.failpoint('beforeStartDBTxn');
     const transaction = this.database.write();
-    this.pass('afterStartDBTxn');
+    this.failpoint('afterStartDBTxn');
     return { transaction, tx: new BatchTx(transaction), buffers: this.newBuffers(), waiting: [] };
   }
 
@@ -230,32 +237,32 @@ export class Backend {
     );
   }
 
-  private goOn(): void {
+  private startPendingWork(): void {
     if (!this.database.idle) return;
     if (this.defragmentWanted) this.startDefragment();
     else if (this.commitWanted) this.startCommit();
   }
 
-  /** Tells of a completed sync that did not fail. True if it was one of the backend's own steps. */
+  /** Handles a successful sync. Returns true if it was one of the backend's internal syncs. */
   onDisk(token: Token): boolean {
-    assert(!this.locked, 'completions come between changes');
+    assert(!this.locked, 'a sync must not complete while the batch lock is held');
     if (this.closed) return this.database.owns(token);
     if (!this.database.onDisk(token)) return false;
     if (!this.database.idle) return true;
-    this.pass('afterCommit');
-    // Nothing is left to be written, so these complete at once, with the caller's own tokens.
+    this.failpoint('afterCommit');
+    // The file has no unsynced data, so these syncs only serve to complete the callers' tokens.
     for (const waiting of this.waitingForDurable) this.disk.sync(this.path, waiting);
     this.waitingForDurable = [];
-    this.goOn();
+    this.startPendingWork();
     return true;
   }
 
   /**
-   * Gives the file up, because another is about to take its name: what is under way or waits is dropped, and no token of it
-   * completes. Readers keep what they read.
+   * Closes the backend before its file is replaced. Pending and in-progress commits are dropped, and their
+   * tokens never complete. Open read views stay valid.
    */
   close(): void {
-    assert(!this.locked, 'no close under the batch lock');
+    assert(!this.locked, 'cannot close while the batch lock is held');
     const goesOn = this.database.isReplacing && this.bugs.has('defrag-races-snapshot');
     this.closed = !goesOn;
   }
@@ -267,14 +274,17 @@ export class Backend {
     return this.batch.tx.pending;
   }
 
-  /** A concurrent read transaction: what is committed and what was unlocked since. Must be ended. */
+  /**
+   * Opens a concurrent read transaction that sees committed data and all unlocked writes. The caller must
+   * `end` it.
+   */
   read(): ReadView {
-    if (!this.showsAtOnce) this.showWrites();
+    if (!this.publishesEagerly) this.publishWrites();
     const frozen = [...this.batch.buffers].map(([bucket, buffer]) => [bucket, buffer.freeze()] as const);
     return new ReadView(this.database.read(), new Map(frozen), this.reusesBuffers);
   }
 
-  /** Whether nothing is on its way to the disk and the batch is empty. */
+  /** Whether the batch is empty and no commit is in progress. */
   get settled(): boolean {
     return this.database.idle && this.batch.tx.pending === 0;
   }
@@ -289,7 +299,10 @@ export class Backend {
     return this.sizeBytes - this.database.freePages * this.database.meta.pageBytes;
   }
 
-  /** Of how many commits the pages that they gave up can't be used yet: the last one's, and those that readers hold back. */
+  /**
+   * The number of commits whose freed pages cannot be reused yet: the last commit, and those pinned by open
+   * readers.
+   */
   get waitingCommits(): number {
     return this.database.waitingCommits;
   }
@@ -298,18 +311,21 @@ export class Backend {
     return this.database.openReaders;
   }
 
-  /** Fingerprint of everything written so far, equal on members that hold the same. Not under the batch lock. */
+  /**
+   * Hashes everything written so far. Members with equal data get equal hashes. The batch lock must not be
+   * held.
+   */
   hash(ignore?: HashIgnore): number {
-    assert(!this.locked, 'no hash under the batch lock');
+    assert(!this.locked, 'cannot hash while the batch lock is held');
     return hashBuckets(this.batch.transaction.root, ignore);
   }
 
   /**
-   * A database file that holds everything written so far and what the pre-commit hook puts, for a member that lags too far
-   * behind. It has no free pages, so it may be smaller than this one.
+   * Returns a database file with everything written so far, including the pre-commit hook's writes, to send
+   * to a lagging member. It has no free pages, so it may be smaller than the live file.
    */
   snapshot(): Uint8Array {
-    assert(!this.locked, 'no snapshot under the batch lock');
+    assert(!this.locked, 'cannot snapshot while the batch lock is held');
     this.runHook();
     const { transaction } = this.batch;
     return compactCopy(transaction.root, transaction.txid, this.database.meta.pageBytes).bytes();
@@ -324,7 +340,7 @@ export class Backend {
     return names.sort(compareStrings);
   }
 
-  /** Checks that every page is in use once or free. Throws AssertionError and BackendError. */
+  /** Checks that every page is either used exactly once or free. Throws AssertionError and BackendError. */
   audit(): void {
     this.database.audit();
   }
@@ -340,10 +356,10 @@ interface BatchedWrite {
 }
 
 /**
- * The batch transaction under its lock: writes go to the pages in memory, reads see them. Buckets must exist to be written to.
- * Values put must not be changed afterwards.
+ * The batch transaction, used under the batch lock. It reads its own writes. A bucket must exist before it is
+ * written to. The caller must not mutate a value after putting it.
  */
-export class BatchTx implements Reading {
+export class BatchTx implements BackendReader {
   /** Writes that are not in the readers' buffers yet. */
   writes: BatchedWrite[] = [];
   /** Operations since the last commit. */
@@ -369,10 +385,13 @@ export class BatchTx implements Reading {
 
   put(bucket: ByteString, key: ByteString, value: Uint8Array): void {
     this.bucket(bucket).put(key, value);
-    this.note({ bucket, key, value });
+    this.recordWrite({ bucket, key, value });
   }
 
-  /** For keys that only ascend: the bucket's pages are filled up, because no key will come in between. */
+  /**
+   * A put for monotonically increasing keys. It fills pages more densely, since no key will be inserted in
+   * between.
+   */
   putSequential(bucket: ByteString, key: ByteString, value: Uint8Array): void {
     this.bucket(bucket).fillPercent = sequentialFillPercent;
     this.put(bucket, key, value);
@@ -380,11 +399,12 @@ export class BatchTx implements Reading {
 
   delete(bucket: ByteString, key: ByteString): void {
     if (!this.bucket(bucket).delete(key)) return;
-    this.note({ bucket, key, value: null });
+    this.recordWrite({ bucket, key, value: null });
   }
 
-  private note(write: BatchedWrite): void {
-    // Mostly it is the only one: a literal has room for one, an empty array that is pushed to makes room for 17.
+  private recordWrite(write: BatchedWrite): void {
+    // There is usually one write. An array literal allocates one slot, whereas a push to an empty array
+    // allocates 17.
     if (this.writes.length === 0) this.writes = [write];
     else this.writes.push(write);
     this.pending++;
@@ -405,15 +425,18 @@ export class BatchTx implements Reading {
 /** Called for each pair; returns false to stop. The value must not be changed. */
 type Visitor = (key: ByteString, value: Uint8Array) => boolean;
 
-/** Something that the backend's buckets can be read from. A missing bucket reads as an empty one. */
-export interface Reading {
+/** Read access to the backend's buckets. A missing bucket reads as empty. */
+export interface BackendReader {
   /** Undefined if the key is missing. The bytes must not be changed. */
   get(bucket: ByteString, key: ByteString): Uint8Array | undefined;
-  /** Visits keys in [low, high) in byte order; `high` undefined means no end. Nothing may be written meanwhile. */
+  /**
+   * Visits keys in [low, high) in byte order. An undefined `high` means no upper bound. The visitor must not
+   * write.
+   */
   visit(bucket: ByteString, low: ByteString, high: ByteString | undefined, visitor: Visitor): void;
 }
 
-/** Walks the plain keys of one bucket. */
+/** Visits the keys of one bucket, skipping nested buckets. */
 function visitBucket(
   bucket: BucketReader,
   low: ByteString,
@@ -429,28 +452,28 @@ function visitBucket(
 }
 
 /**
- * A concurrent read transaction: the last commit and, above it, what was written since. It stays as it is while writes, commits
- * and defragmentations go on, and must be ended.
+ * A concurrent read transaction: the last commit, overlaid with later writes. Subsequent writes, commits and
+ * defragmentations do not affect it. The caller must `end` it.
  *
  *     last commit      a=1  b=1  c=1
  *     written since         b=2  c deleted  d=2
  *     a reader sees    a=1  b=2  d=2
  *
- * The buffer keeps deletes, too, so what a reader sees never depends on when a commit comes. (etcd's buffer lacks them, so it
- * must commit at once: issue 17230.)
+ * The buffer also records deletes, so reads never depend on commit timing. etcd's buffer does not, so etcd
+ * must commit immediately after a delete (issue 17230).
  */
-export class ReadView implements Reading {
+export class ReadView implements BackendReader {
   private readonly committed: ReadTx;
-  /** Those that were read so far. */
+  /** Cache of the buckets opened so far. */
   private readonly buckets = new Map<ByteString, BucketReader | undefined>();
   private readonly buffers: ReadonlyMap<ByteString, FrozenBuffer>;
-  /** Only with a planted bug: revisions are written once, so one that is in both is not looked for. */
-  private readonly repeats: boolean;
+  /** Injected bug only: do not deduplicate a revision that is both in the buffer and in the last commit. */
+  private readonly allowsDuplicates: boolean;
 
-  constructor(committed: ReadTx, buffers: ReadonlyMap<ByteString, FrozenBuffer>, repeats = false) {
+  constructor(committed: ReadTx, buffers: ReadonlyMap<ByteString, FrozenBuffer>, allowsDuplicates = false) {
     this.committed = committed;
     this.buffers = buffers;
-    this.repeats = repeats;
+    this.allowsDuplicates = allowsDuplicates;
   }
 
   end(): void {
@@ -480,9 +503,9 @@ export class ReadView implements Reading {
     }
     let at = lowerBound(buffer.keys, buffer.count, low);
     let stopped = false;
-    // A walk over all keys looks for doubles in etcd, too.
-    const repeats = this.repeats && bucket === Buckets.key && high !== undefined;
-    // Hands out buffered pairs below `end`, deleted ones excepted.
+    // etcd deduplicates only in a scan over all keys.
+    const allowsDuplicates = this.allowsDuplicates && bucket === Buckets.key && high !== undefined;
+    // Visits the buffered pairs below `end`, skipping deleted keys.
     const visitBuffered = (end: ByteString | undefined): void => {
       for (; !stopped && at < buffer.count; at++) {
         const key = buffer.keys[at] as ByteString;
@@ -495,9 +518,9 @@ export class ReadView implements Reading {
       visitBucket(committed, low, high, (key, value) => {
         visitBuffered(key);
         if (stopped) return false;
-        // The buffer is newer; what it says about this key comes with the next keys.
+        // The buffered value is newer. The next `visitBuffered` call visits it.
         const isBuffered = at < buffer.count && buffer.keys[at] === key;
-        if (isBuffered && !(repeats && buffer.values[at] !== null)) return true;
+        if (isBuffered && !(allowsDuplicates && buffer.values[at] !== null)) return true;
         stopped = !visitor(key, value);
         return !stopped;
       });
@@ -506,15 +529,15 @@ export class ReadView implements Reading {
   }
 }
 
-// --- what was written since the last commit
+// --- read buffers: writes since the last commit
 
 /** Changes to one bucket, in key order. */
 class BucketBuffer {
-  /** Only with a planted bug: what the first slot of the buffer that was here before holds still. */
+  /** Injected bug only: the stale first slot left over from the previous batch's buffer. */
   private leftover: { readonly key: ByteString; readonly value: Uint8Array | null } | null = null;
   private keys: ByteString[] = [];
   private values: (Uint8Array | null)[] = [];
-  /** A reader holds the arrays: appending does not disturb it, anything else needs a copy. */
+  /** Whether a reader holds the arrays. Appending is then safe, but any other change needs a copy. */
   private shared = false;
 
   set(key: ByteString, value: Uint8Array | null): void {
@@ -535,7 +558,7 @@ class BucketBuffer {
     this.values.splice(index, known ? 1 : 0, value);
   }
 
-  /** What readers find: null for a deleted key, undefined for one that is not in here. */
+  /** Returns the buffered value, null if the key is deleted, or undefined if it is not buffered. */
   get(key: ByteString): Uint8Array | null | undefined {
     const { keys, values } = this;
     const index = lowerBound(keys, keys.length, key);
@@ -547,7 +570,7 @@ class BucketBuffer {
     return { keys: this.keys, values: this.values, count: this.keys.length };
   }
 
-  /** Only with a planted bug: an empty one whose first slot is still there, as of a buffer that is used again. */
+  /** Injected bug only: returns an empty buffer that retains the old buffer's first slot. */
   static reused({ keys, values, leftover }: BucketBuffer): BucketBuffer {
     const buffer = new BucketBuffer();
     const [key] = keys;
@@ -555,7 +578,7 @@ class BucketBuffer {
     return buffer;
   }
 
-  /** Only with a planted bug: merging no writes into an empty one takes the slot for a write. */
+  /** Injected bug only: merging no writes into an empty buffer resurrects its stale first slot. */
   mergeNothing(): void {
     if (this.keys.length > 0 || this.leftover === null) return;
     this.set(this.leftover.key, this.leftover.value);
@@ -563,60 +586,68 @@ class BucketBuffer {
   }
 }
 
-/** A buffer as it was when a reader took it: the first `count` entries. null: the key is deleted. */
+/** A reader's snapshot of a buffer: its first `count` entries. A null value marks a deleted key. */
 interface FrozenBuffer {
   readonly keys: readonly ByteString[];
   readonly values: readonly (Uint8Array | null)[];
   readonly count: number;
 }
 
-// --- how far the log is applied
+// --- the consistent index
 
 const indexKey = fromText('consistent_index');
 const termKey = fromText('term');
 
 export interface AppliedPosition {
-  /** Raft index of the last entry whose effects the backend holds; 0: none. */
+  /** Raft index of the last entry applied to the backend, or 0. */
   readonly index: number;
   /** That entry's term. */
   readonly term: number;
 }
 
-const nowhere: AppliedPosition = { index: 0, term: 0 };
+const zeroPosition: AppliedPosition = { index: 0, term: 0 };
 
 /**
- * Keeps the position in the raft log in step with the data: both are saved by the same transaction, on every way a commit can
- * come about. An entry's position is staged before it is applied and counts only from the moment its apply holds the batch
- * lock. Counting it earlier would let a commit in between save the position without the data, and a restart would skip the
- * entry (etcd issue 13766). For the same reason an entry takes the lock once: the end of the first time may bring a commit.
+ * Keeps the applied index consistent with the data by saving both in the same transaction on every commit.
+ *
+ * An entry's position is staged before the entry is applied, and promoted only when the apply takes the batch
+ * lock. If it were promoted earlier, a commit could save the position without the data, and a restart would
+ * skip the entry (etcd issue 13766). For the same reason an entry must take the lock only once, since any
+ * unlock can trigger a commit.
  */
 export class ConsistentIndex implements BackendHooks {
-  private staged: AppliedPosition = nowhere;
-  private promoted: AppliedPosition = nowhere;
-  /** What was put last. It is not put again: a commit with nothing new then writes no page, as in etcd 3.4. */
-  private put: AppliedPosition = nowhere;
+  private staged: AppliedPosition = zeroPosition;
+  private promoted: AppliedPosition = zeroPosition;
+  /**
+   * The last position written. Skipping an unchanged position keeps an empty commit from writing pages, as in
+   * etcd 3.4.
+   */
+  private put: AppliedPosition = zeroPosition;
   private isApplying = false;
 
-  /** What the next commit saves. */
+  /** The position that the next commit saves. */
   get position(): AppliedPosition {
     return this.promoted;
   }
 
-  /** Takes over what an opened backend holds. */
-  load(reading: Reading): void {
-    const numberAt = (key: ByteString): number => fromBigEndian64(reading.get(Buckets.meta, key));
+  /** Loads the saved position from an opened backend. */
+  load(reader: BackendReader): void {
+    const numberAt = (key: ByteString): number => fromBigEndian64(reader.get(Buckets.meta, key));
     this.promoted = { index: numberAt(indexKey), term: numberAt(termKey) };
     this.staged = this.promoted;
   }
 
-  /** An entry is about to be applied. */
+  /** Stages the position of the entry that is about to be applied. */
   stage({ index, term }: AppliedPosition): void {
-    assert(index >= this.staged.index, 'positions ascend');
+    assert(index >= this.staged.index, 'the applied index must not decrease');
     this.staged = { index, term };
     this.isApplying = true;
   }
 
-  /** The entry that was staged is applied: if it took no lock, it had nothing to save, and its position may be saved all the same. */
+  /**
+   * Marks the staged entry as applied. This also promotes the position of an entry that wrote nothing and
+   * took no lock.
+   */
   settle(): void {
     this.promoted = this.staged;
     this.isApplying = false;
@@ -625,14 +656,14 @@ export class ConsistentIndex implements BackendHooks {
   onLockForApply(): void {
     assert(
       !this.isApplying || this.promoted !== this.staged,
-      'an entry makes all its changes under one lock',
+      'an entry must make all its writes under one lock',
     );
     this.promoted = this.staged;
   }
 
   onPreCommit(tx: BatchTx): void {
     const { index, term } = this.promoted;
-    // Before the first entry there is nothing to say, and an index of 0 must not replace one.
+    // Index 0 means that nothing is applied yet, and must not overwrite a saved index.
     if (index === 0 || this.put === this.promoted) return;
     this.put = this.promoted;
     tx.createBucket(Buckets.meta);

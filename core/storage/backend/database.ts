@@ -1,20 +1,20 @@
 /**
- * A database in bbolt's file format: what makes a commit atomic, and when a page may be used again.
+ * A copy-on-write database in bbolt's file format: atomic commits and page reuse.
  *
- * Two pages hold a meta, which names the root of a whole state. Transactions take turns, so the meta of the one before stays.
- * Here transaction 4 puts "b" (trees are shown without the root tree above them):
+ * Pages 0 and 1 are meta pages, each pointing to the root of a complete state. Transactions alternate between
+ * them, so the previous meta always survives. Here transaction 4 puts "b" (the root bucket is not shown):
  *
- *     page                 0        1        2         3      4      5          6                       8
- *     before               meta 2   meta 3   e g h i   a c    free   m o q s    free                    a->3 e->2 m->5
- *     first step, sync     .        .        .         .      a b c  .          a->4 e->2 m->5          .
- *     second step, sync    meta 4   .        .         .      .      .          .                       .
+ *     page           0        1        2         3     4       5         6                8
+ *     before         meta 2   meta 3   e g h i   a c   free    m o q s   free             a->3 e->2 m->5
+ *     step 1, sync   .        .        .         .     a b c   .         a->4 e->2 m->5   .
+ *     step 2, sync   meta 4   .        .         .     .       .         .                .
  *
- * A crash before the second step leaves meta 3, and none of its pages was touched. A crash within it leaves meta 4 either whole
- * or with a wrong checksum, and then meta 3 counts. The newest valid meta wins.
+ * The newest valid meta wins. A crash before step 2 leaves meta 3, whose pages are untouched. A crash during
+ * step 2 leaves meta 4 either complete or with a bad checksum, in which case meta 3 is used.
  *
- * Pages 3 and 8 are given up by transaction 4. They are free as soon as it is durable (no crash can fall back to state 3) and
- * nobody reads state 3 or an older one: then transaction 5 writes to them. A reader of state 4 keeps what transactions 5 and
- * later give up; the file grows meanwhile.
+ * Transaction 4 frees pages 3 and 8. They can be reused once transaction 4 is durable and no reader uses
+ * state 3 or older. A long-lived reader pins all pages freed after its state, so the file grows while it is
+ * open.
  */
 import { assert, assertDefined, AssertionError } from '../../base/assert.ts';
 import { emptyBytes, sortFew } from '../../base/bytes.ts';
@@ -38,9 +38,9 @@ import {
   type PageSource,
   type TreeNode,
 } from './tree.ts';
-import { sequentialFillPercent, type Spilling, WriteBucket } from './write_bucket.ts';
+import { sequentialFillPercent, type SpillContext, WriteBucket } from './write_bucket.ts';
 
-/** Places in the backend and in its database at which a process may be ended, named as in etcd and bbolt, in the order of a commit. */
+/** The backend's failpoints in commit order, named as in etcd and bbolt. */
 export const backendSites = [
   'beforeWritebackBuf',
   'afterWritebackBuf',
@@ -58,16 +58,18 @@ export const backendSites = [
 
 export type BackendSite = (typeof backendSites)[number];
 
-/** One file's state in memory. A defragmentation starts a new one; readers of the old keep it. */
+/**
+ * The in-memory state of one file. Defragmentation creates a new one, and existing readers keep the old one.
+ */
 interface FileState {
   readonly pages: Pages;
   readonly freelist: Freelist;
   readonly readers: Readers;
-  /** The newest transaction, whose way to the disk may be under way. */
+  /** The meta of the newest transaction, which may not be durable yet. */
   readonly meta: Meta;
 }
 
-/** A page on its way to its place in the file. */
+/** A pending page write. */
 interface PageWrite {
   readonly id: number;
   readonly page: BytesOnDemand;
@@ -77,10 +79,15 @@ function metaPage(meta: Meta): BytesOnDemand {
   return { length: meta.pageBytes, bytes: () => encodeMetaPage(meta) };
 }
 
-/** What is awaited: data pages before the meta that names them; a new file's or a found file's bytes before its name. */
+/**
+ * The sync being awaited. A commit syncs 'data' pages, then the 'meta' page. A new ('file') or existing
+ * ('found') file is synced first, then its directory entry ('name').
+ */
 type Stage = 'idle' | 'data' | 'meta' | 'file' | 'found' | 'name';
 
-/** One commit at a time. While it is under way everything can be read, and the next transaction can be filled. */
+/**
+ * The database. It runs one commit at a time, during which reads and the next write transaction can proceed.
+ */
 export class Database {
   private readonly disk: Disk;
   private readonly path: string;
@@ -88,9 +95,9 @@ export class Database {
   private state: FileState;
   private stage: Stage = 'idle';
   private durable: number;
-  /** What is to be written when the first step of a commit is durable. */
+  /** The pages to write once the first step of a commit is durable. */
   private secondStep: readonly PageWrite[] = [];
-  private pass: Failpoint<BackendSite> = noFailpoint;
+  private failpoint: Failpoint<BackendSite> = noFailpoint;
   private bugs: BugSwitches = noBugs;
 
   private constructor(disk: Disk, path: string, stepToken: Token, state: FileState) {
@@ -102,8 +109,8 @@ export class Database {
   }
 
   /**
-   * Opens the file, or makes one: its directory must exist, and the new file appears under its name only when it is complete.
-   * Reads and checks every page that is in use. Throws BackendError and DiskError.
+   * Opens or creates the file. Its directory must exist. A new file gets its final name only when it is
+   * complete. Validates every page in use. Throws BackendError and DiskError.
    */
   static open(
     disk: Disk,
@@ -113,10 +120,10 @@ export class Database {
     bugs: BugSwitches = noBugs,
     pageBytes = defaultPageBytes,
   ): Database {
-    // With the planted bug somebody may still be at it.
+    // With this injected bug, a defragmentation may still be writing its temporary file.
     if (!bugs.has('defrag-races-snapshot')) removeLeftovers(disk, path);
     const database = Database.openOrMake(disk, path, stepToken, pageBytes);
-    database.pass = failpoint;
+    database.failpoint = failpoint;
     database.bugs = bugs;
     return database;
   }
@@ -125,7 +132,7 @@ export class Database {
     const size = disk.sizeBytes(path);
     if (size >= 0) {
       const found = new Database(disk, path, stepToken, openNamed(disk.read(path, 0, size), path));
-      found.submitFound();
+      found.syncExistingFile();
       return found;
     }
     const image = compactCopy(null, 1, pageBytes);
@@ -135,17 +142,17 @@ export class Database {
     return database;
   }
 
-  /** True: everything committed is durable, and another commit can start. */
+  /** Whether everything committed is durable, so that another commit can start. */
   get idle(): boolean {
     return this.stage === 'idle';
   }
 
-  /** A new file is being written that is to take the name. */
+  /** Whether a replacement file is being written. */
   get isReplacing(): boolean {
     return this.stage === 'file';
   }
 
-  /** The newest transaction's, durable or not. */
+  /** The meta of the newest transaction, durable or not. */
   get meta(): Meta {
     return this.state.meta;
   }
@@ -155,7 +162,7 @@ export class Database {
     return this.durable;
   }
 
-  /** Pages that can be used again at once. */
+  /** The number of pages that can be reused immediately. */
   get freePages(): number {
     return this.state.freelist.freeCount;
   }
@@ -168,7 +175,7 @@ export class Database {
     return this.state.readers.size;
   }
 
-  /** Reads the newest committed state; must be ended. */
+  /** Opens a read transaction on the newest committed state. The caller must `end` it. */
   read(): ReadTx {
     return new ReadTx(this.state.meta, this.state.pages, this.state.readers);
   }
@@ -178,17 +185,21 @@ export class Database {
     return new WriteTx(this.state.meta, this.state.pages);
   }
 
-  /** Writes the transaction's pages. Its state is the newest from now on, and durable when the database is idle again. */
+  /**
+   * Writes the transaction's pages. Its state is the newest from now on, and durable when the database is
+   * idle again.
+   */
   commit(transaction: WriteTx): void {
     this.checkStart(transaction);
     const { state } = this;
     const { pageBytes } = state.meta;
-    // A crash falls back to the durable state at worst: pages given up by it or before, which no reader needs, are free.
+    // A crash falls back no further than the durable state. Pages freed up to that state are reusable unless
+    // a reader needs them.
     state.freelist.release(Math.min(this.durable, state.readers.oldest));
     const { txid } = transaction;
     const writer = new PageWriter(state, txid, this.bugs.has('page-freed-early'));
-    const root = transaction.root.settleRoot(writer);
-    if (state.meta.freelist !== null) writer.giveUp(state.meta.freelist);
+    const root = transaction.root.spillRoot(writer);
+    if (state.meta.freelist !== null) writer.freePage(state.meta.freelist);
     const { highWater, writes } = writer;
     const meta = { pageBytes, root, sequence: transaction.root.sequence, freelist: null, highWater, txid };
     const { pages, freelist, readers } = state;
@@ -199,7 +210,7 @@ export class Database {
     this.secondStep = metaFirst ? writes : metas;
     this.writePages(metaFirst ? metas : writes);
     this.stage = 'data';
-    this.pass('beforeSyncDataPages');
+    this.failpoint('beforeSyncDataPages');
     this.disk.sync(this.path, this.stepToken);
   }
 
@@ -208,7 +219,7 @@ export class Database {
     for (const { id, page } of writes) this.disk.write(this.path, id * pageBytes, page);
   }
 
-  /** Commits the transaction by writing everything into a new file without free pages, which then takes the file's name. */
+  /** Commits the transaction by writing a compacted copy of the database, which then replaces the file. */
   replace(transaction: WriteTx): void {
     this.checkStart(transaction);
     const image = compactCopy(transaction.root, transaction.txid, this.state.meta.pageBytes);
@@ -217,57 +228,58 @@ export class Database {
   }
 
   private checkStart(transaction: WriteTx): void {
-    assert(this.idle, 'one commit at a time');
-    assert(transaction.txid === this.state.meta.txid + 1, 'a transaction starts from the newest state');
+    assert(this.idle, 'another commit is in progress');
+    assert(transaction.txid === this.state.meta.txid + 1, 'a transaction must start from the newest state');
   }
 
-  private get makingPath(): string {
+  private get tempPath(): string {
     return `${this.path}.tmp.0`;
   }
 
   /**
-   * What was found may be in the page cache only, if the process ended and the machine did not: without a sync, a power loss
-   * during the next commit could bring back the state before, whose pages are free by now.
+   * Syncs an existing file after opening it. After a process crash, its newest state may be only in the page
+   * cache. Without this sync, a power loss during the next commit could fall back to the previous state,
+   * whose pages have been reused.
    */
-  private submitFound(): void {
+  private syncExistingFile(): void {
     const { meta } = this.state;
     this.durable = meta.txid - 1;
-    // Written again, because the page cache may hold a page clean that a failed sync never brought to the platter. Its data pages
-    // were durable before it was written first.
+    // Rewrite the meta page, because a failed sync may have left it marked clean in the page cache but not on
+    // disk. Its data pages were durable before it was first written.
     this.disk.write(this.path, metaSlot(meta.txid) * meta.pageBytes, metaPage(meta));
     this.stage = 'found';
     this.disk.sync(this.path, this.stepToken);
   }
 
   private submitFile(image: DatabaseImage): void {
-    this.disk.write(this.makingPath, 0, image);
+    this.disk.write(this.tempPath, 0, image);
     this.stage = 'file';
-    this.disk.sync(this.makingPath, this.stepToken);
+    this.disk.sync(this.tempPath, this.stepToken);
   }
 
-  /** Whether the token is the one of this database's steps. */
+  /** Whether the token belongs to this database's internal syncs. */
   owns(token: Token): boolean {
     return token === this.stepToken;
   }
 
   /**
-   * Tells of a completed sync. True if it was one of the database's own steps. A sync that failed must not be handed over: what
-   * the disk holds is not known any more, and the member stops.
+   * Handles a successful sync. Returns true if it was one of the database's internal syncs. After a failed
+   * sync the disk contents are unknown, so the member must stop instead of calling this.
    */
   onDisk(token: Token): boolean {
     if (token !== this.stepToken) return false;
     const { disk, path } = this;
-    assert(!this.idle, 'a completed step of the database was under way');
+    assert(!this.idle, 'a sync completed while the database was idle');
     if (this.stage === 'data') {
       this.writePages(this.secondStep);
       this.secondStep = [];
       this.stage = 'meta';
-      this.pass('beforeSyncMetaPage');
+      this.failpoint('beforeSyncMetaPage');
       disk.sync(path, this.stepToken);
     } else if (this.stage === 'file' || this.stage === 'found') {
       if (this.stage === 'file') {
-        this.pass('defragBeforeRename');
-        disk.rename(this.makingPath, path);
+        this.failpoint('defragBeforeRename');
+        disk.rename(this.tempPath, path);
       }
       this.stage = 'name';
       disk.syncDirectory(parentOf(path), this.stepToken);
@@ -278,7 +290,10 @@ export class Database {
     return true;
   }
 
-  /** Checks the pages in memory: each is in use, free, or waits to be free. Throws AssertionError and BackendError. */
+  /**
+   * Checks that each page is exactly one of: in use, free, or pending release. Throws AssertionError and
+   * BackendError.
+   */
   audit(): void {
     const { meta, pages, freelist } = this.state;
     const used = walkPages(meta, (pageId) => pages.page(pageId).bytes());
@@ -291,7 +306,7 @@ export class Database {
   }
 }
 
-/** A database file's newest state, for those who only read it. Throws BackendError. */
+/** Opens the newest state of a database file read-only. Throws BackendError. */
 export function readDatabase(file: Uint8Array): { readonly meta: Meta; readonly root: CommittedBucket } {
   const { meta, pages } = openFile(file);
   return { meta, root: new CommittedBucket(pages, pages.view(meta.root), meta.sequence) };
@@ -319,7 +334,7 @@ function stateOf({ meta, pages }: DatabaseImage): FileState {
   return { pages, freelist: new Freelist([]), readers: new Readers(), meta };
 }
 
-/** What a defragmentation left that did not come to its end. */
+/** Removes the temporary files of an interrupted defragmentation. */
 function removeLeftovers(disk: Disk, path: string): void {
   const parent = parentOf(path);
   for (const name of disk.list(parent)) {
@@ -330,10 +345,12 @@ function removeLeftovers(disk: Disk, path: string): void {
 
 // --- transactions
 
-/** The database as one transaction left it, whatever is written meanwhile. Must be ended: until then its pages can't be used again. */
+/**
+ * A snapshot of the database as of one transaction. The caller must `end` it, or its pages are never reused.
+ */
 export class ReadTx {
   readonly meta: Meta;
-  /** The bucket of buckets. */
+  /** The root bucket, which contains all other buckets. */
   readonly root: CommittedBucket;
   private readonly readers: Readers;
   private ended = false;
@@ -346,16 +363,16 @@ export class ReadTx {
   }
 
   end(): void {
-    assert(!this.ended, 'a read transaction ends once');
+    assert(!this.ended, 'the read transaction has already ended');
     this.ended = true;
     this.readers.remove(this.meta.txid);
   }
 }
 
-/** Changes that become a state of the database when they are committed. It reads its own changes. */
+/** A write transaction. It reads its own writes. */
 export class WriteTx {
   readonly txid: number;
-  /** The bucket of buckets. */
+  /** The root bucket, which contains all other buckets. */
   readonly root: WriteBucket;
 
   constructor(meta: Meta, pages: NodeSource) {
@@ -364,8 +381,8 @@ export class WriteTx {
   }
 }
 
-/** Gives the nodes of a transaction their pages, and gives up the pages that it has replaced. */
-class PageWriter implements Spilling {
+/** Allocates pages for a transaction's nodes and frees the pages that they replace. */
+class PageWriter implements SpillContext {
   readonly pages: Pages;
   readonly writes: PageWrite[] = [];
   highWater: number;
@@ -373,7 +390,7 @@ class PageWriter implements Spilling {
   private readonly txid: number;
   private readonly freesEarly: boolean;
 
-  /** `freesEarly`: a planted bug. */
+  /** `freesEarly` enables the injected bug 'page-freed-early'. */
   constructor({ pages, freelist, meta }: Omit<FileState, 'readers'>, txid: number, freesEarly = false) {
     this.pages = pages;
     this.highWater = meta.highWater;
@@ -394,16 +411,16 @@ class PageWriter implements Spilling {
   }
 
   discard({ pageId }: TreeNode): void {
-    if (pageId !== 0) this.giveUp(pageId);
+    if (pageId !== 0) this.freePage(pageId);
   }
 
-  giveUp(pageId: number): void {
+  freePage(pageId: number): void {
     this.freelist.freeLater(this.txid, pageId, this.pages.page(pageId).span);
     if (this.freesEarly) this.freelist.release(this.txid);
   }
 }
 
-/** Counts who still reads which transaction's state of one file. */
+/** Counts the open read transactions of one file by transaction id. */
 class Readers {
   private readonly counts = new Map<number, number>();
 
@@ -413,7 +430,7 @@ class Readers {
     return sum;
   }
 
-  /** The oldest state that is read; Infinity if none is. */
+  /** The oldest transaction id being read, or Infinity if there are no readers. */
   get oldest(): number {
     return Math.min(Infinity, ...this.counts.keys());
   }
@@ -424,7 +441,7 @@ class Readers {
 
   remove(txid: number): void {
     const left = (this.counts.get(txid) ?? 0) - 1;
-    if (left < 0) throw new AssertionError(`a reader of transaction ${txid} ends once`);
+    if (left < 0) throw new AssertionError(`transaction ${txid} has no open reader to end`);
     if (left === 0) this.counts.delete(txid);
     else this.counts.set(txid, left);
   }
@@ -433,15 +450,15 @@ class Readers {
 // --- free pages
 
 /**
- * Pages no state needs, and pages that the newest state does not need but an older one may: a reader's, or the one a crash
- * falls back to. The latter wait until `release`.
+ * Tracks free pages and pending pages. A pending page is not part of the newest state, but a reader or crash
+ * recovery may still need it. It becomes free on `release`.
  */
 export class Freelist {
   private spans: Span[] = [];
   private waiting: Freed[] = [];
   private free = 0;
 
-  /** `pageIds`: ascending. */
+  /** `pageIds` must be ascending. */
   constructor(pageIds: readonly number[]) {
     for (const id of pageIds) this.add({ start: id, count: 1 });
   }
@@ -455,7 +472,7 @@ export class Freelist {
     return new Set(this.waiting.map(({ txid }) => txid)).size;
   }
 
-  /** Joins it with its neighbours. */
+  /** Adds a free span, merging it with adjacent spans. */
   private add({ start, count }: Span): void {
     const { spans } = this;
     let at = spans.length;
@@ -484,14 +501,17 @@ export class Freelist {
     return span.start;
   }
 
-  /** The state that transaction `txid` makes does not need these pages, those before it do. */
+  /** Marks pages as pending: transaction `txid` no longer uses them, but earlier states do. */
   freeLater(txid: number, start: number, count: number): void {
     this.waiting.push({ txid, start, count });
   }
 
-  /** Makes pages free that were given up by transactions up to and including `txid`: no state before it is needed. */
+  /**
+   * Frees the pending pages of all transactions up to and including `txid`. No state before `txid` may still
+   * be needed.
+   */
   release(txid: number): void {
-    // They wait in the order of their transactions.
+    // `waiting` is ordered by transaction id.
     let count = 0;
     while (count < this.waiting.length && (this.waiting[count] as Freed).txid <= txid) count++;
     if (count === 0) return;
@@ -503,7 +523,7 @@ export class Freelist {
     return pagesOf(this.spans);
   }
 
-  /** Numbers of the pages that wait, in the order they were given up. */
+  /** Numbers of the pending pages, in the order they were added. */
   waitingPages(): number[] {
     return pagesOf(this.waiting);
   }
@@ -524,7 +544,7 @@ function pagesOf(spans: readonly Span[]): number[] {
   return spans.flatMap(({ start, count }) => Array.from({ length: count }, (_, i) => start + i));
 }
 
-// --- a new file without free pages
+// --- compacted copies
 
 /** A whole database file without free pages. */
 class DatabaseImage implements BytesOnDemand {
@@ -550,8 +570,8 @@ class DatabaseImage implements BytesOnDemand {
 }
 
 /**
- * Copies every key and bucket under `root` into a new file; null makes an empty database. Both of its metas name the same
- * state, as in bbolt's snapshots: the other slot's with the transaction before.
+ * Copies every key and bucket under `root` into a new file image. A null root gives an empty database. As in
+ * bbolt's snapshots, both metas point to the same state, one with the previous transaction id.
  */
 export function compactCopy(root: BucketReader | null, txid: number, pageBytes: number): DatabaseImage {
   const pages = new Pages(pageBytes, emptyBytes);
@@ -559,7 +579,7 @@ export function compactCopy(root: BucketReader | null, txid: number, pageBytes: 
   if (root !== null) copyBucket(root, copy);
   const empty = { pageBytes, root: 0, sequence: 0, freelist: null, highWater: firstDataPage, txid };
   const writer = new PageWriter({ pages, freelist: new Freelist([]), meta: empty }, txid);
-  const rootPage = copy.settleRoot(writer);
+  const rootPage = copy.spillRoot(writer);
   const { highWater, writes } = writer;
   const meta = { ...empty, root: rootPage, sequence: copy.sequence, highWater };
   for (const each of [{ ...meta, txid: txid - 1 }, meta])
@@ -568,7 +588,7 @@ export function compactCopy(root: BucketReader | null, txid: number, pageBytes: 
 }
 
 function copyBucket(from: BucketReader, to: WriteBucket): void {
-  // Keys arrive in order: nothing will come in between.
+  // Keys are copied in order, so pages can be filled densely.
   to.fillPercent = sequentialFillPercent;
   to.setSequence(from.sequence);
   const cursor = from.cursor();

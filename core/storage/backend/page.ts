@@ -1,15 +1,15 @@
 /**
- * The bytes of a database file, as bbolt writes them: little-endian structures in pages of 4096 bytes.
+ * bbolt's file format: little-endian structures in pages of (usually) 4096 bytes.
  *
- *     page 0, 1     the two metas: each names the root page of one transaction's state (see `Database`)
- *     page 2 on     branches and leaves of B+trees, in any order. One that is too large goes on in the pages after it (overflow)
+ *     pages 0, 1   meta pages. Each points to the root page of one transaction's state (see `Database`)
+ *     pages 2...   B+tree branches and leaves, in any order. A large node continues in overflow pages
  *
- * The root tree holds buckets. A bucket's value is a header with the root page of a tree of its own; a small one has its only
- * leaf right there, after the header (inline).
+ * The root tree holds buckets. A bucket's value is a header that points to the root page of its own tree. A
+ * small bucket is stored inline, with its single leaf directly after the header.
  *
- * bbolt checks its metas, but not its pages: a changed bit in a key or a value would pass for data. What follows a page's last element
- * means nothing to bbolt, so a page that is written here ends with a mark and the CRC-32C of all before it (a seal). A page that bbolt
- * has written has no seal, and is checked without it: see page_check.ts.
+ * bbolt checksums only its meta pages, so a flipped bit in a key or value goes undetected. bbolt ignores the
+ * bytes after a page's last element, so detcd ends each page with a "seal": a marker and the CRC-32C of the
+ * page. Pages written by bbolt have no seal and get only structural checks (see page_check.ts).
  */
 import {
   readUint16,
@@ -26,7 +26,7 @@ import { crc32c, crc32cOfZeros } from '../../base/crc32c.ts';
 /** Header: id u64, flags u16, count u16, overflow u32. */
 export const pageHeaderBytes = 16;
 
-/** What a page is, in its header's flags. */
+/** The page types stored in the header's flags. */
 export const PageFlag = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 
 interface PageHeader {
@@ -59,7 +59,7 @@ export function writePageHeader(bytes: Uint8Array, header: PageHeader): void {
 const magic = 0xed0cdaed;
 const version = 2;
 
-/** The checksum covers the fields before it; it follows them. */
+/** The number of bytes covered by the checksum, which directly follows them. */
 const checkedBytes = 56;
 const checksumAt = pageHeaderBytes + checkedBytes;
 const metaEnd = checksumAt + 8;
@@ -67,26 +67,29 @@ const metaEnd = checksumAt + 8;
 /** Page numbers 0 and 1 hold the metas. */
 export const firstDataPage = 2;
 
-/** What a transaction leaves behind: the way to everything else in the file. */
+/** A meta page: the entry point to the state committed by one transaction. */
 export interface Meta {
   readonly pageBytes: number;
-  /** Root page of the bucket of buckets. */
+  /** Root page of the root bucket. */
   readonly root: number;
   /** The root bucket's sequence number. */
   readonly sequence: number;
-  /** Page of the stored list of free pages; null if it is not stored, as in etcd, and found by walking the tree. */
+  /**
+   * The page of the stored freelist. Null if it is not stored, as in etcd, and must be rebuilt by walking the
+   * tree.
+   */
   readonly freelist: number | null;
   /** One above the highest page ever allocated. */
   readonly highWater: number;
   readonly txid: number;
 }
 
-/** The slot that a transaction's meta is written to, so that its predecessor's stays. */
+/** The meta page (0 or 1) of a transaction. Alternating preserves the previous transaction's meta. */
 export function metaSlot(txid: number): number {
   return txid % 2;
 }
 
-/** The whole page, `pageBytes` long, for the slot of its transaction. */
+/** Encodes a full meta page for the slot of its transaction. */
 export function encodeMetaPage(meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
   const at = pageHeaderBytes;
@@ -128,10 +131,10 @@ export function decodeMeta(bytes: Uint8Array, start: number): Meta | null {
 const pageBytesMin = 1024;
 const pageBytesMax = 65536;
 
-/** Of the two metas the valid one with the higher transaction id. Throws BackendError if neither is valid. */
+/** Returns the valid meta with the higher transaction id. Throws BackendError if neither is valid. */
 export function newestMeta(bytes: Uint8Array): Meta {
   let best = wellPlaced(decodeMeta(bytes, 0), 0, bytes);
-  // Where the second meta is depends on the page size, which a damaged first one does not tell.
+  // The second meta's offset is the page size, which is unknown if the first meta is corrupt. Try all sizes.
   for (let size = pageBytesMin; size <= pageBytesMax; size *= 2) {
     const meta = wellPlaced(decodeMeta(bytes, size), size, bytes);
     if (meta === null || meta.pageBytes !== size) continue;
@@ -143,7 +146,7 @@ export function newestMeta(bytes: Uint8Array): Meta {
   return best;
 }
 
-/** Null if the page's header is not a meta's, or is another slot's: a write that went astray. */
+/** Returns null if the page header is not that of this meta slot, which indicates a misdirected write. */
 function wellPlaced(meta: Meta | null, start: number, bytes: Uint8Array): Meta | null {
   if (meta === null) return null;
   const { id, flags } = readPageHeader(bytes, start);
@@ -158,15 +161,15 @@ const primeHighShift = 8;
 const twoTo32 = 0x1_0000_0000;
 
 /**
- * FNV-1a with 64 bits over bytes[start, end): the checksum of bbolt's meta pages. In two halves, because a BigInt per byte took
- * a tenth of a commit.
+ * 64-bit FNV-1a over bytes[start, end), the checksum of bbolt's meta pages. It uses two 32-bit halves,
+ * because BigInt arithmetic would take a tenth of a commit's time.
  */
 export function fnv1a64(bytes: Uint8Array, start: number, end: number): bigint {
   let high = basisHigh;
   let low = basisLow;
   for (let at = start; at < end; at++) {
     low = (low ^ (bytes[at] as number)) >>> 0;
-    // Below 2^41, so exact; what is above 2^32 is carried.
+    // The product is below 2^41 and therefore exact. Bits above 2^32 carry into the high half.
     const product = low * primeLow;
     high = (Math.imul(high, primeLow) + (low << primeHighShift) + Math.floor(product / twoTo32)) >>> 0;
     low = product >>> 0;
@@ -174,12 +177,15 @@ export function fnv1a64(bytes: Uint8Array, start: number, end: number): bigint {
   return (BigInt(high) << 32n) | BigInt(low);
 }
 
-// --- seals
+// --- seals (page checksums)
 
 export const sealBytes = 8;
 const mark = 0x6c616573;
 
-/** `bytes`: the page with its overflow, whose last `sealBytes` are free; from `used` on up to these it is zero. */
+/**
+ * Writes the seal into the last `sealBytes` of a page, including its overflow. The bytes from `used` up to
+ * the seal must be zero.
+ */
 export function seal(bytes: Uint8Array, used: number): void {
   const at = bytes.length - sealBytes;
   writeUint32(bytes, at, mark);
@@ -190,7 +196,7 @@ export function isSealed(bytes: Uint8Array): boolean {
   return readUint32(bytes, bytes.length - sealBytes) === mark;
 }
 
-/** Whether a sealed page is as it was written. */
+/** Whether a sealed page matches its checksum. */
 export function isIntact(bytes: Uint8Array): boolean {
   const at = bytes.length - sealBytes;
   return readUint32(bytes, at + 4) === crc32c(0, bytes, 0, at);
@@ -199,16 +205,19 @@ export function isIntact(bytes: Uint8Array): boolean {
 // --- errors
 
 type BackendErrorKind =
-  /** Neither meta page is valid: no database, or both metas are damaged. */
+  /** Neither meta page is valid: the file is not a database, or both are corrupt. */
   | 'noValidMeta'
-  /** A page that the tree reaches does not look like what bbolt writes, or lies outside of the file. */
+  /** A reachable page is malformed or lies outside the file. */
   | 'corruptPage'
-  /** A page is reached twice. */
+  /** A page is referenced twice. */
   | 'doubleUse'
-  /** The members that wrote it were of a later version, whose entries nobody here understands. */
+  /** The database was written by a newer etcd version, whose entries detcd cannot apply. */
   | 'newerVersion';
 
-/** A database file that can't be trusted. Names the file if it is known, the page, what was expected and what was found. */
+/**
+ * A corrupt or unsupported database file. The message has the path (if known), the page, and what was
+ * expected and found.
+ */
 export class BackendError extends Error {
   override readonly name = 'BackendError';
   readonly kind: BackendErrorKind;
@@ -226,7 +235,7 @@ export class BackendError extends Error {
     this.found = found;
   }
 
-  /** The same with the name of the file, which the reader of a page does not know. */
+  /** Returns a copy of this error with the file's path added. */
   of(path: string): BackendError {
     return new BackendError(this.kind, this.pageId, this.expected, this.found, path);
   }

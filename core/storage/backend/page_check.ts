@@ -1,8 +1,8 @@
 /**
- * Whether a database file can be trusted: every page that its newest state reaches is looked at when it is opened.
+ * Integrity checks, run on every reachable page when a database file is opened.
  *
- * What is reached is in use, and all other pages are free: etcd's files have no list of free pages. A page that is reached
- * twice, lies outside of the file, or does not look like what bbolt writes is an error.
+ * etcd's files store no freelist, so all unreachable pages are free. A page that is referenced twice, lies
+ * outside the file or is malformed is an error.
  */
 import { type ByteString, readUint32, readUint64 } from '../../base/bytes.ts';
 import { treeDepthMax } from '../../limits.ts';
@@ -20,17 +20,17 @@ import {
 import { bucketFlag, bucketHeaderBytes, decodeBucketHeader, elementBytes, PageView } from './tree.ts';
 
 /**
- * Follows every bucket and page of a state, checks each, and returns which pages are in use, 1 or 0 by page number. Throws
- * BackendError on a damaged page and on one that is reached twice. bbolt's pages have no checksum: see `checkPage`.
+ * Checks every page reachable from `meta` with `checkPage`. Returns a map from page number to 1 (in use) or 0
+ * (free). Throws BackendError for a page that is corrupt or referenced twice.
  */
 export function walkPages(meta: Meta, read: PageReader): Uint8Array {
-  const walk = new Walk(meta, read);
+  const walk = new PageWalker(meta, read);
   walk.tree(meta.root, noBounds, true);
   if (meta.freelist !== null) {
     const listed = decodeFreelistPage(walk.take(meta.freelist), meta.freelist);
-    // The list is derived from the tree, so a difference means that one of them is damaged.
+    // A page that is both listed as free and in use means that the freelist or the tree is corrupt.
     const twice = listed.find((id) => (walk.used[id] ?? 1) === 1);
-    if (twice !== undefined) throw new BackendError('doubleUse', twice, 'a free page', 'a use of it');
+    if (twice !== undefined) throw new BackendError('doubleUse', twice, 'a free page', 'a page in use');
   }
   return walk.used;
 }
@@ -42,10 +42,10 @@ export function unusedPages(used: Uint8Array): number[] {
   return unused;
 }
 
-/** Gives a page's bytes with its overflow; throws BackendError if it is not there. */
+/** Returns a page's bytes including overflow. Throws BackendError if the page does not exist. */
 type PageReader = (pageId: number) => Uint8Array;
 
-class Walk {
+class PageWalker {
   /** 1 for each page that is reached. */
   readonly used: Uint8Array;
   private readonly meta: Meta;
@@ -65,7 +65,7 @@ class Walk {
         'corruptPage',
         pageId,
         `pages from ${firstDataPage} to below ${highWater}`,
-        'it',
+        'a page outside that range',
       );
     }
     const bytes = this.read(pageId);
@@ -74,7 +74,7 @@ class Walk {
       throw new BackendError('corruptPage', pageId, `its overflow below page ${highWater}`, `page ${end}`);
     }
     for (let id = pageId; id < end; id++) {
-      if (this.used[id] === 1) throw new BackendError('doubleUse', id, 'one use', 'another');
+      if (this.used[id] === 1) throw new BackendError('doubleUse', id, 'one reference', 'a second reference');
       this.used[id] = 1;
     }
     return bytes;
@@ -106,15 +106,15 @@ class Walk {
       const inline = checkPage(value.subarray(bucketHeaderBytes), 0, noBounds);
       const nested = Array.from({ length: inline.count }, (_, i) => inline.leaf && inline.isBucket(i));
       if (!inline.leaf || nested.includes(true)) {
-        throw new BackendError('corruptPage', pageId, 'an inline bucket without buckets', 'one with');
+        throw new BackendError('corruptPage', pageId, 'an inline bucket without buckets', 'a nested bucket');
       }
     }
   }
 }
 
 /**
- * The page numbers in a stored list of free pages. etcd's databases have one only until their first commit; other programs'
- * have it always. `bytes` is the page with its overflow. Throws BackendError.
+ * Decodes a stored freelist. etcd's databases have one only until their first commit, whereas other bbolt
+ * programs always do. `bytes` is the page including overflow. Throws BackendError.
  */
 export function decodeFreelistPage(bytes: Uint8Array, pageId: number): number[] {
   const { flags, count: short } = readPageHeader(bytes);
@@ -134,7 +134,7 @@ const countFollows = 0xffff;
 
 // --- one page
 
-/** Keys of a page lie in [low, high); undefined is no bound. */
+/** The keys of a page must lie in [low, high). Undefined means unbounded. */
 interface KeyBounds {
   readonly low: ByteString | undefined;
   readonly high: ByteString | undefined;
@@ -143,10 +143,13 @@ interface KeyBounds {
 export const noBounds: KeyBounds = { low: undefined, high: undefined };
 
 /**
- * Refuses a page that was sealed and has changed, and what bbolt does not write. Its own pages carry no checksum, so a changed
- * byte within a key or a value passes there, and so may one in the sizes of a page's last element; its layout is rigid
- * (elements packed in order, zeros after them, keys ascending and within the parent's bounds), so other damage shows. `pageId`
- * is what the header must say: 0 for an inline bucket, whose page has no number and no seal of its own.
+ * Validates a branch or leaf page and its seal, if it has one. Throws BackendError.
+ *
+ * bbolt's layout is rigid: elements are packed in order and followed by zeros, and keys ascend within the
+ * parent's bounds. This reveals most corruption. In an unsealed page, a changed byte in a key, a value or the
+ * last element's sizes can go undetected.
+ *
+ * `pageId` is the expected id in the header. It is 0 for an inline bucket, which has no page number or seal.
  */
 export function checkPage(bytes: Uint8Array, pageId: number, bounds: KeyBounds): PageView {
   const wrong = (expected: string, found: string) => new BackendError('corruptPage', pageId, expected, found);
@@ -167,13 +170,13 @@ export function checkPage(bytes: Uint8Array, pageId: number, bounds: KeyBounds):
     end += readUint32(bytes, leaf ? element + 8 : element + 4) + (leaf ? readUint32(bytes, element + 12) : 0);
     if (end > bytes.length) throw wrong(`element ${index} within ${bytes.length} bytes`, `end at ${end}`);
   }
-  // bbolt's buffers are zero where nothing is written, so a count or size that lost a bit leaves something behind.
+  // bbolt zeroes unused space, so a count or size that lost a bit leaves non-zero bytes here.
   const free = sealed ? bytes.length - sealBytes : bytes.length;
   for (let at = end; at < free; at++) {
     if (bytes[at] !== 0) throw wrong(`zeros from byte ${end}`, `${bytes[at]} at byte ${at}`);
   }
-  // Last, because what is found above says more.
-  if (sealed && !isIntact(bytes)) throw wrong('the bytes of its checksum', 'others');
+  // Check the seal last, because the checks above give more specific errors.
+  if (sealed && !isIntact(bytes)) throw wrong('a matching checksum', 'a mismatch');
   const view = new PageView(bytes);
   if (count === 0 && bounds.low !== undefined) throw wrong('a leaf with keys', 'none');
   checkKeys(view, bounds, wrong);
@@ -188,13 +191,13 @@ function checkKeys(
   let previous: ByteString | undefined;
   for (let index = 0; index < view.count; index++) {
     const key = view.key(index);
-    if (key.length === 0) throw wrong('keys of at least one byte', `element ${index} without`);
-    if (previous !== undefined && key <= previous) throw wrong('ascending keys', `element ${index} below`);
+    if (key.length === 0) throw wrong('keys of at least one byte', `an empty key in element ${index}`);
+    if (previous !== undefined && key <= previous) throw wrong('ascending keys', `element ${index} out of order`);
     previous = key;
   }
   if (view.count === 0 || previous === undefined) return;
   const first = view.key(0);
-  if (bounds.low !== undefined && first < bounds.low) throw wrong("keys above the parent's", 'a lower one');
+  if (bounds.low !== undefined && first < bounds.low) throw wrong("keys above the parent's", 'a lower key');
   if (bounds.high !== undefined && previous >= bounds.high)
-    throw wrong("keys below the next page's", 'a higher');
+    throw wrong("keys below the next page's", 'a higher key');
 }

@@ -1,15 +1,15 @@
 /**
- * B+trees: their nodes, on pages and in memory, and the cursor that walks the keys of a bucket in byte order.
+ * B+tree nodes, on pages and in memory, and the cursor that iterates over a bucket.
  *
- * A branch element is the smallest key of a child and the child's page. To find "h" in this bucket, follow the last element
- * that is not above it:
+ * A branch element holds a child's smallest key and page number. To find "h", follow the last element whose
+ * key is <= "h":
  *
  *     branch    a -> 4    e -> 2    m -> 5
  *     leaves    a b c     e g h i   m o q s
  *
- * A transaction that changes a node takes a copy of it into memory, and its commit gives the copy a new page. From then on it never changes,
- * and is read as it is until somebody asks for the page's bytes; then these are kept in its place, and read where they lie. Readers see
- * both kinds as a `NodeView`.
+ * A transaction modifies an in-memory copy of a node (`TreeNode`), and its commit assigns the copy a new
+ * page. The node is then immutable. It is serialized only when its bytes are needed, and is read in place
+ * from then on (`PageView`). Both forms implement `NodeView`.
  */
 import { assert, assertDefined } from '../../base/assert.ts';
 import {
@@ -27,21 +27,21 @@ import { crc32c } from '../../base/crc32c.ts';
 import type { BytesOnDemand } from '../../ports.ts';
 import { BackendError, PageFlag, pageHeaderBytes, seal, writePageHeader } from './page.ts';
 
-/** Gives the pages of one state of the file. */
+/** Provides the pages of one state of the file. */
 export interface PageSource {
   readonly pageBytes: number;
   /** The branch or leaf page with this number. */
   view(pageId: number): NodeView;
 }
 
-/** One node of a B+tree, on its page or taken into memory by a transaction that changes it. */
+/** Read access to a B+tree node, whether serialized or in memory. */
 export interface NodeView {
   readonly leaf: boolean;
   readonly count: number;
   key(index: number): ByteString;
-  /** First element whose key is not below `key`; `count` if there is none. */
+  /** The index of the first element with a key >= `key`, or `count` if there is none. */
   lowerBound(key: ByteString): number;
-  /** A leaf element's value, not to be changed. */
+  /** A leaf element's value. The caller must not mutate it. */
   value(index: number): Uint8Array;
   /** The leaf element is a bucket: its value is a bucket header. */
   isBucket(index: number): boolean;
@@ -52,8 +52,8 @@ export interface NodeView {
 }
 
 /**
- * The branch element to follow for a key: the last one whose key is not above it. A key below the first element's belongs to
- * the first child all the same, whose smallest key it becomes.
+ * Returns the branch element to follow for `key`: the last one whose key is <= `key`, or the first if there
+ * is none.
  */
 export function childIndex(branch: NodeView, key: ByteString): number {
   const index = branch.lowerBound(key);
@@ -61,17 +61,20 @@ export function childIndex(branch: NodeView, key: ByteString): number {
   return index === 0 ? 0 : index - 1;
 }
 
-// --- a node on its page
+// --- serialized nodes
 
-/** Both kinds of element take 16 bytes. Leaf: flags, pos, ksize, vsize, u32 each. Branch: pos, ksize u32, page id u64. */
+/**
+ * Both kinds of element take 16 bytes. Leaf: flags, pos, ksize, vsize, u32 each. Branch: pos, ksize u32, page
+ * id u64.
+ */
 export const elementBytes = 16;
 
 /** The leaf element flag of a bucket. */
 export const bucketFlag = 0x01;
 
 /**
- * A branch or leaf read where it lies: no element is decoded before it is asked for. Positions are relative to their element.
- * The bytes must have passed `checkPage`, and must not change.
+ * A branch or leaf read in place. Elements are decoded on demand, and their offsets are relative to the
+ * element header. The bytes must have passed `checkPage` and must not change.
  */
 export class PageView implements NodeView {
   readonly bytes: Uint8Array;
@@ -144,7 +147,7 @@ export class PageView implements NodeView {
 
 // --- buckets
 
-/** What can be read of a bucket, in a read transaction or in a write transaction that sees its own changes. */
+/** Read access to a bucket, in a read or write transaction. */
 export interface BucketReader {
   readonly sequence: number;
   /** Undefined if the key is missing or names a bucket. The bytes must not be changed. */
@@ -154,32 +157,32 @@ export interface BucketReader {
   bucket(name: ByteString): BucketReader | undefined;
 }
 
-/** Finds a key's leaf and its place there. */
-interface Found {
+/** A key's leaf and its index in that leaf. */
+interface LeafPosition {
   readonly leaf: NodeView;
   readonly index: number;
 }
 
-export function find(root: NodeView, pages: PageSource, key: ByteString): Found | undefined {
+export function find(root: NodeView, pages: PageSource, key: ByteString): LeafPosition | undefined {
   let node = root;
   while (!node.leaf) node = node.child(childIndex(node, key), pages);
   const index = node.lowerBound(key);
   return index < node.count && node.key(index) === key ? { leaf: node, index } : undefined;
 }
 
-/** The root node that a bucket's value in its parent leads to. */
+/** Returns a bucket's root node, given the bucket's value in its parent. */
 export function bucketRoot(value: Uint8Array, pages: PageSource): NodeView {
   const { root } = decodeBucketHeader(value, 0);
   return root === 0 ? new PageView(value.subarray(bucketHeaderBytes)) : pages.view(root);
 }
 
-/** A bucket as a finished transaction left it. */
+/** A read-only bucket in a committed state. */
 export class CommittedBucket implements BucketReader {
   readonly sequence: number;
   private readonly pages: PageSource;
   private readonly root: NodeView;
-  /** Where the last key was: who reads many keys mostly reads neighbours. */
-  private near: NodeView | null = null;
+  /** The leaf of the last lookup. Consecutive lookups usually hit the same leaf. */
+  private lastLeaf: NodeView | null = null;
 
   constructor(pages: PageSource, root: NodeView, sequence: number) {
     this.pages = pages;
@@ -187,14 +190,14 @@ export class CommittedBucket implements BucketReader {
     this.sequence = sequence;
   }
 
-  private find(key: ByteString): Found | undefined {
-    const { near } = this;
-    if (near !== null) {
-      const index = near.lowerBound(key);
-      if (index < near.count && near.key(index) === key) return { leaf: near, index };
+  private find(key: ByteString): LeafPosition | undefined {
+    const { lastLeaf } = this;
+    if (lastLeaf !== null) {
+      const index = lastLeaf.lowerBound(key);
+      if (index < lastLeaf.count && lastLeaf.key(index) === key) return { leaf: lastLeaf, index };
     }
     const found = find(this.root, this.pages, key);
-    this.near = found?.leaf ?? near;
+    this.lastLeaf = found?.leaf ?? lastLeaf;
     return found;
   }
 
@@ -222,29 +225,29 @@ export class CommittedBucket implements BucketReader {
 }
 
 /**
- * Walks the keys of one bucket in byte order. Valid until the bucket is changed. Each move returns whether it found an element;
- * `key`, `value` and `isBucket` then speak of it.
+ * Iterates over a bucket in byte order. Valid until the bucket changes. Each move returns whether it found an
+ * element, which `key`, `value` and `isBucket` then describe.
  */
 export class Cursor {
   private readonly pages: PageSource;
   private readonly root: NodeView;
   /** From the root to a leaf. */
-  private path: Step[] = [];
+  private path: CursorStep[] = [];
 
   constructor(root: NodeView, pages: PageSource) {
     this.root = root;
     this.pages = pages;
   }
 
-  private get leaf(): Step {
-    return this.path[this.path.length - 1] as Step;
+  private get leaf(): CursorStep {
+    return this.path[this.path.length - 1] as CursorStep;
   }
 
   get key(): ByteString {
     return this.leaf.node.key(this.leaf.index);
   }
 
-  /** Not to be changed. */
+  /** The caller must not mutate the value. */
   get value(): Uint8Array {
     return this.leaf.node.value(this.leaf.index);
   }
@@ -294,10 +297,10 @@ export class Cursor {
     }
   }
 
-  // A leaf can be empty within a transaction that deletes: the walk goes on after it.
+  // Skips empty leaves, which exist temporarily in a transaction that deletes keys.
   private nextLeaf(): boolean {
     for (let depth = this.path.length - 2; depth >= 0; depth--) {
-      const step = this.path[depth] as Step;
+      const step = this.path[depth] as CursorStep;
       if (step.index + 1 >= step.node.count) continue;
       step.index++;
       this.path.length = depth + 1;
@@ -310,7 +313,7 @@ export class Cursor {
 
   private previousLeaf(): boolean {
     for (let depth = this.path.length - 2; depth >= 0; depth--) {
-      const step = this.path[depth] as Step;
+      const step = this.path[depth] as CursorStep;
       if (step.index === 0) continue;
       step.index--;
       this.path.length = depth + 1;
@@ -322,7 +325,7 @@ export class Cursor {
   }
 }
 
-interface Step {
+interface CursorStep {
   readonly node: NodeView;
   index: number;
 }
@@ -358,11 +361,11 @@ export function encodeBucketHeader(header: BucketHeader, inline: TreeNode | null
   return bytes;
 }
 
-// --- nodes that a transaction changes
+// --- mutable nodes
 
-/** Pages for a transaction that changes them. */
+/** A page source for write transactions. */
 export interface NodeSource extends PageSource {
-  /** A copy of the branch or leaf with this number, to be changed. */
+  /** Returns a mutable copy of the branch or leaf on this page. */
   take(pageId: number): TreeNode;
 }
 
@@ -370,7 +373,7 @@ export interface NodeSource extends PageSource {
 export const leafKeysMin = 1;
 export const branchKeysMin = 2;
 
-/** The first position among the first `count` keys whose key is not below `key`. */
+/** Binary search: the index of the first of keys[0, count) that is >= `key`. */
 export function lowerBound(keys: readonly ByteString[], count: number, key: ByteString): number {
   // Revisions ascend, so most puts go to the end.
   if (count > 0 && (keys[count - 1] as ByteString) < key) return count;
@@ -384,18 +387,18 @@ export function lowerBound(keys: readonly ByteString[], count: number, key: Byte
   return low;
 }
 
-/** Where a node has gone. */
+/** The first key and page of a node that has been written. */
 export interface WrittenNode {
   readonly firstKey: ByteString;
   readonly pageId: number;
 }
 
-/** A node that a transaction changes, or has written. The arrays run in parallel, one entry per element. */
+/** An in-memory node, mutable until it is written. The arrays are parallel, with one entry per element. */
 export class TreeNode implements NodeView {
   readonly leaf: boolean;
-  /** The page that holds it as it was found; 0: it is new. */
+  /** The page that the node was copied from, or 0 if it is new. */
   readonly pageId: number;
-  /** It has lost an element, so it may be too small. */
+  /** Whether an element was removed, so that the node may need rebalancing. */
   shrunk = false;
   keys: ByteString[] = [];
   /** Leaf: values and whether they are bucket headers. */
@@ -404,7 +407,7 @@ export class TreeNode implements NodeView {
   /** Branch: page numbers, and the nodes of those children that are in memory. */
   childIds: number[] = [];
   nodes: (TreeNode | null)[] = [];
-  /** Bytes of keys and values: a commit asks for them, and to add them up goes through memory element by element. */
+  /** Total bytes of keys and values, kept up to date so that a commit need not sum them. */
   private dataBytes = 0;
 
   constructor(leaf: boolean, pageId: number) {
@@ -432,7 +435,7 @@ export class TreeNode implements NodeView {
     return node;
   }
 
-  /** A node of its own with the elements [start, end). */
+  /** Returns a new node with the elements [start, end). */
   part(start: number, end: number, pageId = 0): TreeNode {
     const node = new TreeNode(this.leaf, pageId);
     node.keys = this.keys.slice(start, end);
@@ -476,7 +479,7 @@ export class TreeNode implements NodeView {
     return this.nodes[index] ?? pages.view(this.childId(index));
   }
 
-  /** The child as a node in memory, taken from its page if need be. */
+  /** Returns a mutable child, copying it from its page on first use. */
   writableChild(index: number, pages: NodeSource): TreeNode {
     const known = this.nodes[index];
     if (known !== null && known !== undefined) return known;
@@ -486,7 +489,7 @@ export class TreeNode implements NodeView {
   }
 
   put(key: ByteString, value: Uint8Array, bucket: boolean): void {
-    assert(this.leaf, 'values are in leaves');
+    assert(this.leaf, 'only a leaf can hold values');
     const index = this.lowerBound(key);
     this.dataBytes += value.length;
     if (this.keys[index] === key) {
@@ -520,7 +523,7 @@ export class TreeNode implements NodeView {
     this.shrunk = true;
   }
 
-  /** Puts written nodes in the place of `count` children of a branch. */
+  /** Replaces `count` children of a branch with written nodes. */
   replaceChildren(index: number, count: number, written: readonly WrittenNode[]): void {
     for (let i = index; i < index + count; i++) this.dataBytes -= this.key(i).length;
     for (const { firstKey } of written) this.dataBytes += firstKey.length;
@@ -531,7 +534,7 @@ export class TreeNode implements NodeView {
       this.nodes[index] = null;
       return;
     }
-    // Not with `splice`, which takes what is put in as arguments: there may be more than an engine allows.
+    // Avoid `splice`: it takes the new elements as arguments, and there may be more than the engine allows.
     const replaced = <Each>(list: readonly Each[], by: (each: WrittenNode) => Each): Each[] =>
       list.slice(0, index).concat(written.map(by), list.slice(index + count));
     this.keys = replaced(this.keys, ({ firstKey }) => firstKey);
@@ -539,9 +542,9 @@ export class TreeNode implements NodeView {
     this.nodes = replaced(this.nodes, () => null);
   }
 
-  /** Takes over the elements of the node on its right. */
+  /** Appends the elements of the right sibling. */
   absorb(right: TreeNode): void {
-    assert(this.leaf === right.leaf, 'siblings are of one kind');
+    assert(this.leaf === right.leaf, 'siblings must both be leaves or both be branches');
     this.keys = this.keys.concat(right.keys);
     this.values = this.values.concat(right.values);
     this.buckets = this.buckets.concat(right.buckets);
@@ -555,7 +558,7 @@ export class TreeNode implements NodeView {
     return elementBytes + this.key(index).length + (this.leaf ? this.value(index).length : 0);
   }
 
-  /** Bytes on a page, were it one page. */
+  /** The serialized size in bytes, before any split. */
   size(): number {
     return pageHeaderBytes + this.count * elementBytes + this.dataBytes;
   }
@@ -572,11 +575,11 @@ export class TreeNode implements NodeView {
 export class Page implements BytesOnDemand {
   readonly id: number;
   readonly length: number;
-  /** Adjacent pages that it takes. */
+  /** The number of consecutive pages it occupies. */
   readonly span: number;
   private node: PageView | TreeNode;
 
-  /** The node must not change any more. */
+  /** `node` must not be mutated afterwards. */
   constructor(id: number, span: number, pageBytes: number, node: PageView | TreeNode) {
     this.id = id;
     this.length = span * pageBytes;
@@ -600,8 +603,8 @@ export class Page implements BytesOnDemand {
 }
 
 /**
- * A database file's pages in memory, as bbolt has them by mapping the file. A page is replaced only when its number is used
- * again, which the freelist allows when no reader can reach the old one.
+ * A database file's pages in memory, the equivalent of bbolt's mmap. A page is replaced only when its number
+ * is reused, which the freelist allows only when no reader can reach it.
  */
 export class Pages implements NodeSource {
   readonly pageBytes: number;
@@ -625,11 +628,14 @@ export class Pages implements NodeSource {
     return this.page(pageId).view;
   }
 
-  /** The page as the file has it, with its overflow. Throws BackendError if it lies outside. */
+  /**
+   * Returns a page, including overflow, from the file as opened. Throws BackendError if it lies outside the
+   * file.
+   */
   fromFile(pageId: number): Uint8Array {
     const start = pageId * this.pageBytes;
     if (start + this.pageBytes > this.file.length) {
-      throw new BackendError('corruptPage', pageId, `a file of ${this.file.length} bytes`, 'a page beyond');
+      throw new BackendError('corruptPage', pageId, `a file of ${this.file.length} bytes`, 'a page beyond its end');
     }
     const overflow = readUint32(this.file, start + 12);
     const end = start + (overflow + 1) * this.pageBytes;
@@ -643,7 +649,7 @@ export class Pages implements NodeSource {
     return TreeNode.from(this.view(pageId), pageId);
   }
 
-  /** Replaces a page by what a transaction writes there, which must not change any more. */
+  /** Stores a node at a page number. The node must not be mutated afterwards. */
   set(pageId: number, span: number, node: PageView | TreeNode): Page {
     const page = new Page(pageId, span, this.pageBytes, node);
     this.pages[pageId] = page;
@@ -651,7 +657,7 @@ export class Pages implements NodeSource {
   }
 }
 
-/** Writes a node into the zeros of a page, or of an inline bucket. */
+/** Serializes a node into a zeroed page or inline bucket. */
 function writeNode(node: TreeNode, id: number, overflow: number, bytes: Uint8Array): void {
   const { count, leaf } = node;
   writePageHeader(bytes, { id, flags: leaf ? PageFlag.leaf : PageFlag.branch, count, overflow });
@@ -677,12 +683,14 @@ function writeNode(node: TreeNode, id: number, overflow: number, bytes: Uint8Arr
   }
 }
 
-// --- fingerprint
+// --- hashing
 
-/** True: the pair is left out of the hash. */
+/** Returns true to exclude a pair from the hash. */
 export type HashIgnore = (bucket: ByteString, key: ByteString) => boolean;
 
-/** etcd's hash of a database: CRC-32C over each bucket's name, then its keys and values, all in byte order. */
+/**
+ * etcd's hash of a database: CRC-32C over each bucket's name, then its keys and values, all in byte order.
+ */
 export function hashBuckets(root: BucketReader, ignore: HashIgnore = () => false): number {
   let hash = 0;
   const names = root.cursor();

@@ -1,8 +1,8 @@
 /**
- * A bucket that a transaction changes, and how its tree is written when the transaction commits.
+ * A bucket in a write transaction, and how its tree is written on commit.
  *
- * Pages are never overwritten, because a reader or a crash may need them as they are. So a changed leaf goes to a new page, and
- * so does every branch above it. Here leaves have room for five keys, and "u" is put:
+ * Pages in use are never overwritten, because a reader or crash recovery may need them. A modified leaf goes
+ * to a new page, and so does every branch above it. Here a leaf holds five keys, and "u" is put:
  *
  *     before    page 8     branch  a -> 4    e -> 2    m -> 3
  *               page 3     leaf    m o q s t
@@ -10,11 +10,11 @@
  *               page 11    leaf    q s t u
  *               page 12    branch  a -> 4    e -> 2    m -> 10    q -> 11
  *
- * The leaf was too large and was split: about half a page stays on the left (`fillPercent`), the rest goes on. Pages 2 and 4
- * are part of both trees. Pages 3 and 8 are given up: they become free when nobody needs the state before.
+ * The leaf overflowed and was split, keeping about half a page on the left (`fillPercent`). Both trees share
+ * pages 2 and 4. Pages 3 and 8 are freed once the previous state is no longer needed.
  *
- * A leaf that has lost keys and became too small is merged with a neighbour before that. The rules are bbolt's, so that files
- * are as large as its own.
+ * Before splitting, a leaf that deletions made too small is merged with a sibling. The rules match bbolt's,
+ * so that file sizes do too.
  */
 import { assert, assertDefined, AssertionError } from '../../base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString, sortFew } from '../../base/bytes.ts';
@@ -35,23 +35,26 @@ import {
   type WrittenNode,
 } from './tree.ts';
 
-/** bbolt keeps a bucket in its parent's leaf while it takes up to this part of a page. */
+/** bbolt stores a bucket inline in its parent while its size is at most pageBytes / inlinePart. */
 const inlinePart = 4;
 
-/** How full bbolt makes the pages it splits, unless told otherwise: half, so that keys in any order find room. */
+/** bbolt's default fill factor for split pages. Half leaves room for inserts in any order. */
 const defaultFillPercent = 0.5;
 
-/** What etcd asks for where keys only ascend: no key will come in between. */
+/** etcd's fill factor for buckets whose keys only increase. */
 export const sequentialFillPercent = 0.9;
 
-/** A bucket within a write transaction: pages are taken into memory where they are changed, and the transaction reads them there. */
+/**
+ * A bucket in a write transaction. Modified nodes are copied into memory, where the transaction also reads
+ * them.
+ */
 export class WriteBucket implements BucketReader {
-  /** How full pages get that are split, 0.1 to 1. It is not stored: each transaction sets it anew. */
+  /** The fill factor for split pages, from 0.1 to 1. It is not persisted, so each transaction must set it. */
   fillPercent = defaultFillPercent;
   private readonly pages: NodeSource;
-  /** The root as it was found. */
+  /** The root node at the start of the transaction. */
   private readonly base: NodeView;
-  /** Page of `base`; 0: it is inline or new. */
+  /** The page of `base`, or 0 if the bucket is inline or new. */
   private readonly basePage: number;
   private sequenceNumber: number;
   private node: TreeNode | null = null;
@@ -107,7 +110,7 @@ export class WriteBucket implements BucketReader {
 
   /** Neither the key nor the value may be changed afterwards. */
   put(key: ByteString, value: Uint8Array): void {
-    assert(key.length > 0, 'a key has at least one byte');
+    assert(key.length > 0, 'a key must not be empty');
     const leaf = this.writableLeaf(key);
     const at = leaf.lowerBound(key);
     if (at < leaf.count && leaf.isBucket(at) && leaf.key(at) === key)
@@ -136,19 +139,19 @@ export class WriteBucket implements BucketReader {
     return bucket;
   }
 
-  /** The name must not be taken. */
+  /** Creates a nested bucket. The name must not exist yet. */
   createBucket(name: ByteString): WriteBucket {
     assert(find(this.root, this.pages, name) === undefined, `${name} exists`);
     const bucket = WriteBucket.empty(this.pages);
     this.opened.set(name, bucket);
-    // A bucket that nothing is put into must be there all the same.
+    // Add the bucket to its parent now, so that it exists even if it stays empty.
     this.writableLeaf(name).put(name, bucket.inlineValue(), true);
     return bucket;
   }
 
-  /** Writes what has changed; returns the bucket's value in its parent, or null if nothing has. */
-  settle(context: Spilling): Uint8Array | null {
-    this.settleOpened(context);
+  /** Writes the modified nodes. Returns the bucket's new value for its parent, or null if nothing changed. */
+  spill(context: SpillContext): Uint8Array | null {
+    this.spillOpened(context);
     if (this.node === null) return null;
     this.node = rebalance(this.node, context);
     if (this.fitsInline()) {
@@ -159,16 +162,16 @@ export class WriteBucket implements BucketReader {
     return encodeBucketHeader({ root, sequence: this.sequenceNumber }, null);
   }
 
-  /** The same for the bucket of buckets, which is never inline: returns its root page. */
-  settleRoot(context: Spilling): number {
-    this.settleOpened(context);
+  /** Like `spill`, for the root bucket, which is never inline. Returns its root page. */
+  spillRoot(context: SpillContext): number {
+    this.spillOpened(context);
     this.node = rebalance(this.writableRoot(), context);
     return spillTree(this.node, this.fillPercent, context);
   }
 
-  private settleOpened(context: Spilling): void {
+  private spillOpened(context: SpillContext): void {
     for (const name of sortFew([...this.opened.keys()], compareStrings)) {
-      const value = this.opened.get(name)?.settle(context) ?? null;
+      const value = this.opened.get(name)?.spill(context) ?? null;
       if (value !== null) this.writableLeaf(name).put(name, value, true);
     }
   }
@@ -184,17 +187,20 @@ export class WriteBucket implements BucketReader {
   }
 }
 
-// --- merging what became too small
+// --- rebalancing
 
-/** What rebalancing needs of its transaction. */
-interface Rebalancing {
+/** The transaction services that rebalancing needs. */
+interface RebalanceContext {
   readonly pages: NodeSource;
-  /** The node's page, if it has one, is no longer needed. */
+  /** Frees the node's page, if it has one. */
   discard(node: TreeNode): void;
 }
 
-/** Rebalances a whole tree and returns its root: a root with a single child gives way to it, one without any is an empty leaf. */
-function rebalance(root: TreeNode, context: Rebalancing): TreeNode {
+/**
+ * Rebalances a tree and returns its root. A root with one child is replaced by that child, and one with none
+ * by an empty leaf.
+ */
+function rebalance(root: TreeNode, context: RebalanceContext): TreeNode {
   rebalanceChildren(root, context);
   let top = root;
   while (!top.leaf && top.count < 2) {
@@ -205,8 +211,11 @@ function rebalance(root: TreeNode, context: Rebalancing): TreeNode {
   return top;
 }
 
-/** Merges nodes that became too small with a neighbour, bottom up. Nodes that are then too large are split when written. */
-function rebalanceChildren(node: TreeNode, context: Rebalancing): void {
+/**
+ * Merges nodes that became too small with a neighbour, bottom up. Nodes that are then too large are split
+ * when written.
+ */
+function rebalanceChildren(node: TreeNode, context: RebalanceContext): void {
   if (node.leaf) return;
   for (const child of node.nodes) if (child !== null) rebalanceChildren(child, context);
   for (let index = 0; index < node.count;) {
@@ -218,13 +227,16 @@ function rebalanceChildren(node: TreeNode, context: Rebalancing): void {
   }
 }
 
-/** bbolt's rule: a quarter of a page, or fewer keys than a page must have. */
+/** bbolt's rule: at most a quarter of a page, or no more than the minimum number of keys. */
 function isTooSmall(node: TreeNode, pageBytes: number): boolean {
   return node.count <= (node.leaf ? leafKeysMin : branchKeysMin) || node.size() <= Math.floor(pageBytes / 4);
 }
 
-/** Whether an element of the parent went away. */
-function mergeAt(parent: TreeNode, index: number, context: Rebalancing): boolean {
+/**
+ * Merges the child at `index` with a sibling, or removes it if it is empty. Returns whether the parent lost
+ * an element.
+ */
+function mergeAt(parent: TreeNode, index: number, context: RebalanceContext): boolean {
   const child = assertDefined(parent.nodes[index], 'a child to merge');
   child.shrunk = false;
   if (child.count === 0) {
@@ -244,16 +256,16 @@ function mergeAt(parent: TreeNode, index: number, context: Rebalancing): boolean
 
 // --- writing a tree, children first
 
-/** What writing a transaction's nodes needs of it. */
-export interface Spilling extends Rebalancing {
-  /** Number of the first of `count` adjacent pages. */
+/** The transaction services that writing a tree needs. */
+export interface SpillContext extends RebalanceContext {
+  /** Allocates `count` consecutive pages and returns the first page number. */
   allocate(count: number): number;
-  /** The node takes `span` pages from this one on, and never changes again. */
+  /** Writes the node to `span` pages starting at `pageId`. The node is immutable afterwards. */
   write(pageId: number, span: number, node: TreeNode): void;
 }
 
-/** Writes a tree and returns the page number of its root: a root that was split gets branches above it. */
-function spillTree(root: TreeNode, fillPercent: number, context: Spilling): number {
+/** Writes a tree and returns its root page. If the root is split, new branch levels are added above it. */
+function spillTree(root: TreeNode, fillPercent: number, context: SpillContext): number {
   let written = spillNode(root, fillPercent, context);
   while (written.length > 1) {
     const branch = new TreeNode(false, 0);
@@ -263,12 +275,15 @@ function spillTree(root: TreeNode, fillPercent: number, context: Spilling): numb
   return assertDefined(written[0], 'a root page').pageId;
 }
 
-/** Writes the node, and the nodes under it before it, to new pages: the old ones belong to states that may still be needed. */
-function spillNode(node: TreeNode, fillPercent: number, context: Spilling): WrittenNode[] {
+/**
+ * Writes a node's modified children and then the node to new pages. Older states may still need the old
+ * pages.
+ */
+function spillNode(node: TreeNode, fillPercent: number, context: SpillContext): WrittenNode[] {
   if (!node.leaf) spillChildren(node, fillPercent, context);
   assert(
     node.nodes.every((child) => child === null),
-    'a branch is written when all that has changed under it is',
+    'a branch must be written after its modified children',
   );
   const { pageBytes } = context.pages;
   context.discard(node);
@@ -280,7 +295,7 @@ function spillNode(node: TreeNode, fillPercent: number, context: Spilling): Writ
   });
 }
 
-function spillChildren(node: TreeNode, fillPercent: number, context: Spilling): void {
+function spillChildren(node: TreeNode, fillPercent: number, context: SpillContext): void {
   for (let index = 0; index < node.count; index++) {
     const child = node.nodes[index];
     if (child === null || child === undefined) continue;
@@ -294,16 +309,16 @@ function spillChildren(node: TreeNode, fillPercent: number, context: Spilling): 
 interface NodePart {
   readonly start: number;
   readonly end: number;
-  /** Bytes they take with a page header. */
+  /** Their size including a page header. */
   readonly bytes: number;
 }
 
-/** A page that is split off keeps at least this many keys, whatever their size; so does the rest. */
+/** Both sides of a split keep at least this many keys, regardless of size. */
 const keysPerPageMin = 2;
 
 /**
- * Cuts a node that is too large for a page into parts of about `fillPercent` of one (bbolt's rule, so that our files are as
- * large as its own). A part with few large elements may still take several pages.
+ * Splits an oversized node into parts of about `fillPercent` of a page, by bbolt's rule. A part with a few
+ * large elements may still span several pages.
  */
 export function splitNode(node: TreeNode, pageBytes: number, fillPercent: number): NodePart[] {
   const fullBytes = Math.floor(pageBytes * fillPercent);

@@ -1,29 +1,29 @@
 /**
- * Whole backends that a leader has sent with a snapshot, because the log no longer reaches back far enough: `<index>.snap.db`.
- *
- * One stands beside the `.snap` file of its index until it takes the place of the member's own backend.
+ * Backend files received from the leader with a snapshot, named `<index>.snap.db`. Each is kept next to its
+ * `.snap` file until it replaces the member's backend.
  */
 import { assert } from '../../base/assert.ts';
 import type { Disk, Token } from '../../ports.ts';
-import { formatSnapDbName, makingSuffix, parseSnapDbName, type Publisher, SnapError } from './snapshotter.ts';
+import { formatSnapDbName, tempSuffix, parseSnapDbName, type Publisher, SnapError } from './snapshotter.ts';
 
-/** Defragmentation copies the backend under such a name; a crash leaves it behind. */
+/** Prefix of defragmentation's temporary files, which a crash can leave behind. */
 const defragPrefix = 'db.tmp';
 
-/** One backend on its way from the leader. */
-export interface DbReceipt {
+/** A backend file being received from the leader. */
+export interface DbTransfer {
   /** Appends the next bytes. */
   write(bytes: Uint8Array): void;
-  /** As many came so far. */
+  /** The number of bytes received so far. */
   readonly sizeBytes: number;
-  /** What came so far. Throws DiskError. */
+  /** Returns the bytes received so far. Throws DiskError. */
   read(): Uint8Array;
   /**
-   * All bytes are here. The token completes when the file is durable under its name; only then may the snapshot's message be
-   * handed to raft. Throws SnapError('wrongSize'), and the file is gone, if the bytes are not as many as were announced.
+   * Completes the transfer. The token completes when the file is durable under its final name, and only then
+   * may the MsgSnap be passed to Raft. If the size differs from `sizeBytes`, removes the file and throws
+   * SnapError('wrongSize').
    */
   finish(sizeBytes: number, token: Token): void;
-  /** The connection broke: what came is removed. */
+  /** Cancels the transfer and removes the partial file. */
   abort(): void;
 }
 
@@ -31,9 +31,9 @@ export class SnapDbs {
   private readonly disk: Disk;
   private readonly directory: string;
   private readonly publisher: Publisher;
-  /** How often each is pinned: a leader may send one snapshot again and again. */
+  /** Pin counts by snapshot index. A leader may send the same snapshot several times. */
   private readonly pins = new Map<number, number>();
-  private nextReceipt = 1;
+  private nextTransfer = 1;
 
   /** The directory must exist. */
   constructor(disk: Disk, directory: string, publisher: Publisher) {
@@ -42,39 +42,41 @@ export class SnapDbs {
     this.publisher = publisher;
   }
 
-  /** Starts to receive the backend of this snapshot, under a name of its own: two senders may be at it at once. */
-  receive(index: number): DbReceipt {
+  /**
+   * Starts receiving the backend of a snapshot. The temporary name is unique, because transfers can overlap.
+   */
+  receive(index: number): DbTransfer {
     const { disk } = this;
     const path = `${this.directory}/${formatSnapDbName(index)}`;
-    const making = `${path}.${this.nextReceipt++}${makingSuffix}`;
-    if (disk.sizeBytes(making) >= 0) disk.remove(making);
+    const tempPath = `${path}.${this.nextTransfer++}${tempSuffix}`;
+    if (disk.sizeBytes(tempPath) >= 0) disk.remove(tempPath);
     let offset = 0;
     let open = true;
     const close = () => {
-      assert(open, `the receipt of ${path} is over`);
+      assert(open, `the transfer of ${path} has already ended`);
       open = false;
     };
     return {
       write: (bytes) => {
-        assert(open, `the receipt of ${path} is over`);
-        disk.write(making, offset, bytes);
+        assert(open, `the transfer of ${path} has already ended`);
+        disk.write(tempPath, offset, bytes);
         offset += bytes.length;
       },
       get sizeBytes() {
         return offset;
       },
-      read: () => disk.read(making, 0, offset),
+      read: () => disk.read(tempPath, 0, offset),
       finish: (sizeBytes, token) => {
         close();
         if (offset !== sizeBytes || offset === 0) {
-          disk.remove(making);
+          disk.remove(tempPath);
           throw new SnapError('wrongSize', path, `${sizeBytes} bytes`, `${offset} bytes`);
         }
-        this.publisher.publish(making, path, token);
+        this.publisher.publish(tempPath, path, token);
       },
       abort: () => {
         close();
-        disk.remove(making);
+        disk.remove(tempPath);
       },
     };
   }
@@ -86,7 +88,7 @@ export class SnapDbs {
     return path;
   }
 
-  /** Whoever is going to open this backend pins it, so that a newer snapshot's release leaves it (etcd issue 18055). */
+  /** Protects a backend that is about to be opened from `release` by a newer snapshot (etcd issue 18055). */
   pin(index: number): void {
     this.pins.set(index, (this.pins.get(index) ?? 0) + 1);
   }
@@ -97,14 +99,14 @@ export class SnapDbs {
     else this.pins.delete(index);
   }
 
-  /** Removes the backends of older snapshots than this one, unless they are pinned. Returns how many. */
+  /** Removes the unpinned backends of snapshots below `index`. Returns the number removed. */
   release(index: number): number {
     return this.removeWhere((found) => found < index && !this.pins.has(found));
   }
 
   /**
-   * Removes the backends of snapshots below an entry that is applied, pinned or not: raft had no use for them, or took a newer one before
-   * they were opened. Returns how many.
+   * Removes the backends of snapshots below the applied index, even pinned ones: Raft ignored those
+   * snapshots, or a newer one superseded them. Returns the number removed.
    */
   purge(appliedIndex: number): number {
     for (const index of this.pins.keys()) if (index < appliedIndex) this.pins.delete(index);
@@ -112,14 +114,13 @@ export class SnapDbs {
   }
 
   /**
-   * At boot, before anything is received: removes what a crash left half-made, and backends of snapshots that were never
-   * recorded. `index` is that of the snapshot that the member starts from, 0 for none; its backend stays. Returns how many
-   * files went.
+   * Startup cleanup: removes temporary files and all received backends except that of the boot snapshot
+   * `index` (0 for none). Call it before receiving anything. Returns the number of files removed.
    */
   removeOrphans(index: number): number {
     let removed = this.removeWhere((found) => found !== index);
     for (const name of this.disk.list(this.directory)) {
-      if (!name.endsWith(makingSuffix) && !name.startsWith(defragPrefix)) continue;
+      if (!name.endsWith(tempSuffix) && !name.startsWith(defragPrefix)) continue;
       this.disk.remove(`${this.directory}/${name}`);
       removed++;
     }

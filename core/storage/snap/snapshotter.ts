@@ -1,12 +1,13 @@
 /**
- * A member's snapshot files, `<term>-<index>.snap`: the configuration and the v2 store as of one entry of the log.
+ * A member's snapshot files, `<term>-<index>.snap`. Each holds the configuration and the v2 store as of one
+ * log entry.
  *
- * A snapshot may be used only if the log has a record of it, and the record may be written only when the file is durable. So a
- * crash at any point leaves a file that counts for nothing, never a record without a file:
+ * A snapshot is used only if the WAL has a record of it, and that record is written only after the file is
+ * durable. A crash can thus leave an unused file, but never a record without a file. The order is:
  *
- *     write <name>.tmp    sync it    rename it    sync the directory    then the log's record, then its sync
+ *     write <name>.tmp, sync it, rename it, sync the directory, write the WAL record, sync the WAL
  *
- * A file that can't be trusted becomes `.broken`, and the next older one is tried.
+ * A corrupt file is renamed to `.broken`, and the next older one is tried.
  */
 import { assert } from '../../base/assert.ts';
 import { compareStrings, emptyBytes, equalBytes, hexDigits } from '../../base/bytes.ts';
@@ -20,9 +21,9 @@ import { readSnapshot, writeSnapshot } from '../../raft/wire.ts';
 import type { SnapshotMark } from '../wal/record.ts';
 
 interface LoadedSnapshot {
-  /** Null: no file matches a record of the log, so the log must be read from its first entry on. */
+  /** Null if no file matches a WAL record, in which case the WAL must be read from its first entry. */
   readonly snapshot: Snapshot | null;
-  /** Files that could not be trusted and were renamed to `.broken`, newest first. */
+  /** Errors for the corrupt files that were renamed to `.broken`, newest first. */
   readonly broken: readonly SnapError[];
 }
 
@@ -32,7 +33,7 @@ export class Snapshotter {
   private readonly publisher: Publisher;
   private readonly ids: NodeIdTable;
   private nextSave = 1;
-  /** The newest snapshot of which the log durably has a record. */
+  /** The index of the newest snapshot with a durable WAL record. */
   private releasedIndex = 0;
 
   /** The directory must exist. */
@@ -44,20 +45,21 @@ export class Snapshotter {
   }
 
   /**
-   * Writes the snapshot's file. The token completes when it is durable under its name: only then may the log get its record of
-   * the snapshot, or a crash between the two leaves a record without a snapshot (etcd: SaveSnap, then the WAL).
+   * Writes the snapshot file. The token completes when the file is durable under its final name. Write the
+   * WAL record only after that, or a crash could leave a record without a file (etcd: SaveSnap, then the
+   * WAL).
    */
   save(snapshot: Snapshot, token: Token): void {
     const path = `${this.directory}/${formatSnapName(snapshot.metadata)}`;
-    const making = `${path}.${this.nextSave++}${makingSuffix}`;
-    if (this.disk.sizeBytes(making) >= 0) this.disk.remove(making);
-    this.disk.write(making, 0, encodeSnapFile(snapshot, this.ids));
-    this.publisher.publish(making, path, token);
+    const tempPath = `${path}.${this.nextSave++}${tempSuffix}`;
+    if (this.disk.sizeBytes(tempPath) >= 0) this.disk.remove(tempPath);
+    this.disk.write(tempPath, 0, encodeSnapFile(snapshot, this.ids));
+    this.publisher.publish(tempPath, path, token);
   }
 
   /**
-   * The newest snapshot that the log has a record of (of `marks`, see the log's `validSnapshots`). A file that can't be trusted
-   * becomes `.broken`, and the next older one is tried. Throws DiskError if a file can't be read: it may be right.
+   * Loads the newest snapshot that is listed in `marks` (see `validSnapshots`). Renames corrupt files to
+   * `.broken` and skips them. Throws DiskError on a read error, since the file itself may be intact.
    */
   loadNewest(marks: readonly SnapshotMark[]): LoadedSnapshot {
     const broken: SnapError[] = [];
@@ -72,7 +74,7 @@ export class Snapshotter {
         }
       } catch (error) {
         if (!(error instanceof SnapError)) throw error;
-        // Not synced: after a crash the file is found broken again.
+        // The rename need not be durable: after a crash, the file is detected as corrupt again.
         this.disk.rename(path, `${path}.broken`);
         broken.push(error);
       }
@@ -95,15 +97,17 @@ export class Snapshotter {
     return names.sort(compareStrings);
   }
 
-  /** The log's record of this snapshot is durable: files of older ones may be purged. Releasing an older one changes nothing. */
+  /**
+   * Reports that this snapshot's WAL record is durable, so older files may be purged. A lower index than
+   * before is ignored.
+   */
   release(index: number): void {
     if (index > this.releasedIndex) this.releasedIndex = index;
   }
 
   /**
-   * Removes the oldest files until `keepFiles` are left, but never the newest that the log has a record of: after crashes
-   * between file and record, all that are newer may be of no use. Returns their names. A crash may bring them back; nothing
-   * rests on them.
+   * Removes the oldest files until `keepFiles` remain, and returns their names. Never removes the newest
+   * snapshot with a WAL record, because newer files may have none. The removals need not be durable.
    */
   purge(keepFiles = snapshotFilesKept): readonly string[] {
     const names = this.names();
@@ -115,56 +119,66 @@ export class Snapshotter {
   }
 }
 
-// --- names become visible only for whole files
+// --- atomic file publication
 
 interface Publication {
-  readonly making: string;
+  readonly tempPath: string;
   readonly path: string;
   readonly directory: string;
   readonly token: Token;
 }
 
-/** Names of files whose bytes are not durable yet. */
-export const makingSuffix = '.tmp';
+/** Suffix of files whose contents are not durable yet. */
+export const tempSuffix = '.tmp';
 
 /**
- * Gives files their names only when their bytes are durable, so that a name always stands for a whole file. Any number may be
- * waiting: one after the other is synced and named, in the order of submission.
+ * Renames temporary files to their final names once they are durable, so that a final name always refers to a
+ * complete file. Files are processed one at a time, in submission order.
  */
 export class Publisher {
   private readonly disk: Disk;
   private readonly stepToken: Token;
-  /** The first is being synced. */
+  /** The queue. Its first file is being synced. */
   private readonly waiting: Publication[] = [];
 
-  /** `stepToken` is this object's own: the member hands its completions to `onDisk`. */
+  /**
+   * `stepToken` is for the publisher's internal syncs. The member must pass their completions to `onDisk`.
+   */
   constructor(disk: Disk, stepToken: Token) {
     this.disk = disk;
     this.stepToken = stepToken;
   }
 
-  /** Syncs `making`, renames it to `path`, syncs the directory; then `token` completes: the file is durable under its name. */
-  publish(making: string, path: string, token: Token): void {
-    this.waiting.push({ making, path, directory: parentOf(path), token });
-    if (this.waiting.length === 1) this.disk.sync(making, this.stepToken);
+  /**
+   * Syncs `tempPath`, renames it to `path` and syncs the directory. `token` completes when all of that is
+   * durable.
+   */
+  publish(tempPath: string, path: string, token: Token): void {
+    this.waiting.push({ tempPath, path, directory: parentOf(path), token });
+    if (this.waiting.length === 1) this.disk.sync(tempPath, this.stepToken);
   }
 
-  /** Tells of a completed sync. True if it was one of the steps. A sync that failed must not be handed over: the member stops. */
+  /**
+   * Handles a successful sync. Returns true if it was one of the publisher's. After a failed sync, the member
+   * must stop instead of calling this.
+   */
   onDisk(token: Token): boolean {
     if (token !== this.stepToken) return false;
     const done = this.waiting.shift();
-    assert(done !== undefined, 'a completed step of a snapshot was under way');
-    this.disk.rename(done.making, done.path);
+    assert(done !== undefined, 'a sync completed while no snapshot file was being published');
+    this.disk.rename(done.tempPath, done.path);
     this.disk.syncDirectory(done.directory, done.token);
     const next = this.waiting[0];
-    if (next !== undefined) this.disk.sync(next.making, this.stepToken);
+    if (next !== undefined) this.disk.sync(next.tempPath, this.stepToken);
     return true;
   }
 }
 
-// --- a file's bytes
+// --- file format
 
-/** A `.snap` file's bytes: {1: CRC-32C of data, 2: data}, data a raftpb.Snapshot, in which ids have 64 bits. */
+/**
+ * A `.snap` file's bytes: {1: CRC-32C of data, 2: data}, data a raftpb.Snapshot, in which ids have 64 bits.
+ */
 export function encodeSnapFile(snapshot: Snapshot, ids: NodeIdTable): Uint8Array {
   const inner = new ProtobufWriter();
   writeSnapshot(inner, snapshot, ids);
@@ -179,8 +193,8 @@ function framed(data: Uint8Array): Uint8Array {
 }
 
 /**
- * The snapshot in a file's bytes; `path` is for the error. What stands around the data has no checksum, so only the bytes that
- * a writer writes are taken.
+ * Decodes a `.snap` file. `path` is only for error messages. The framing has no checksum, so only its
+ * canonical encoding is accepted.
  */
 export function decodeSnapFile(bytes: Uint8Array, path: string, ids: NodeIdTable): Snapshot {
   if (bytes.length === 0) throw new SnapError('empty', path, 'a snapshot', 'no bytes');
@@ -191,7 +205,7 @@ export function decodeSnapFile(bytes: Uint8Array, path: string, ids: NodeIdTable
     if (actual !== crc)
       throw new SnapError('crcMismatch', path, `crc ${hexDigits(crc, 8)}`, `crc ${hexDigits(actual, 8)}`);
     if (!equalBytes(framed(data), bytes)) {
-      throw new SnapError('badFile', path, 'a checksum and data', 'other bytes around them');
+      throw new SnapError('badFile', path, 'a checksum and data', 'non-canonical framing');
     }
     const snapshot = readSnapshot(new ProtobufReader(data), ids);
     // A copy: a view would keep the whole file in memory.
@@ -216,7 +230,7 @@ function readFrame(bytes: Uint8Array): { readonly crc: number; readonly data: Ui
 
 // --- names
 
-/** Which snapshot a `.snap` file holds, as its name says. */
+/** The term and index in a `.snap` file's name. */
 interface SnapName {
   readonly term: number;
   readonly index: number;
@@ -256,18 +270,18 @@ export function parseSnapDbName(name: string): number | null {
 type SnapErrorKind =
   /** The file has no bytes, or no snapshot in it. */
   | 'empty'
-  /** The snapshot's bytes do not give the checksum beside them. */
+  /** The data does not match its checksum. */
   | 'crcMismatch'
-  /** Bytes that no writer writes. */
+  /** The file is malformed. */
   | 'badFile'
-  /** The file holds another snapshot than its name says. */
+  /** The snapshot's term and index do not match the file name. */
   | 'wrongName'
-  /** A received backend has another size than was announced. */
+  /** A received backend's size differs from the announced size. */
   | 'wrongSize'
   /** There is no such file. */
   | 'notFound';
 
-/** A snapshot file that can't be trusted or isn't there. Names the file, what was expected and what was found. */
+/** A corrupt or missing snapshot file. The message has the path, and what was expected and found. */
 export class SnapError extends Error {
   override readonly name = 'SnapError';
   readonly kind: SnapErrorKind;

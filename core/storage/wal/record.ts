@@ -1,18 +1,20 @@
 /**
- * The write-ahead log's bytes: segment files of framed records, as etcd writes them.
+ * The WAL format: segment files of framed records, compatible with etcd.
  *
- * A frame is a length, a record (walpb.Record) and zeros up to a multiple of 8 bytes, so that a length never lies across two
- * sectors. An entry of term 1 and index 1 that holds "x", as the first data of a chain:
+ * A frame is a length field, a walpb.Record and zero padding to a multiple of 8 bytes, so that a length field
+ * never straddles two sectors. This is an entry with term 1, index 1 and data "x" at the start of a CRC
+ * chain:
  *
- *     13 00 00 00 00 00 00 85                   19 bytes of record, then 5 of padding (0x80 + 5)
- *     08 02                                     type 2: entry
- *     10 dd ed d7 89 0a                         checksum of all data in the chain so far, with this
- *     1a 09  08 00 10 01 18 01 22 01 78         9 bytes of data: raftpb.Entry
+ *     13 00 00 00 00 00 00 85              19 bytes of record, then 5 of padding (0x80 + 5)
+ *     08 02                                type 2: entry
+ *     10 dd ed d7 89 0a                    CRC of all record data so far, including this record's
+ *     1a 09  08 00 10 01 18 01 22 01 78    9 bytes of data: raftpb.Entry
  *     00 00 00 00 00
  *
- * The checksums form a chain: a record that is lost, doubled or from another log breaks it. Each segment begins with a crc
- * record that carries the chain over, then the log's metadata. Type, checksum and lengths are not covered themselves. So readers
- * take only the one form that a writer writes, and `replay.ts` checks which record may stand where.
+ * The CRCs are chained, so a lost, duplicated or foreign record breaks the chain. Each segment starts with a
+ * crc record that continues the chain, followed by the WAL's metadata. The CRC does not cover the type and
+ * length fields. Readers therefore accept only the canonical encoding, and `replay.ts` validates the order of
+ * records.
  */
 import { copyBytes, emptyBytes, equalBytes, hexDigits, writeUint64 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
@@ -24,7 +26,7 @@ import { writeEntry } from '../../raft/wire.ts';
 
 // --- segment files
 
-/** A segment file: its number in the log, and the first raft index whose entry may be in it. */
+/** A segment file's sequence number, and the index that followed the last entry when the file was created. */
 export interface SegmentName {
   readonly sequence: number;
   readonly firstIndex: number;
@@ -86,8 +88,8 @@ export class FrameWriter {
   }
 
   /**
-   * A record of the chain, with the first `dataBytes` of the data; null data (the crc record) leaves the checksum as it is and
-   * leaves the field out.
+   * Appends a record with the first `dataBytes` of `data`. Null data (a crc record) omits the field and
+   * leaves the CRC unchanged.
    */
   append(type: RecordType, data: Uint8Array | null, dataBytes = data?.length ?? 0): void {
     if (data !== null) this.crc = crc32c(this.crc, data, 0, dataBytes);
@@ -144,7 +146,9 @@ function paddingOf(recordBytes: number): number {
 
 // --- reading frames
 
-/** Record bytes of the frame at `at`, 0 for the end of the log, -1 for a length field that no writer writes. */
+/**
+ * Returns the record length of the frame at `at`, 0 at the end of the log, or -1 for an invalid length field.
+ */
 export function frameLength(bytes: Uint8Array, at: number): number {
   let length = 0;
   for (let i = lengthFieldBytes - 2; i >= 0; i--) length = length * 256 + (bytes[at + i] as number);
@@ -155,7 +159,7 @@ export function frameLength(bytes: Uint8Array, at: number): number {
   return length > 0 && top === (padding === 0 ? 0 : paddedFlag | padding) ? length : -1;
 }
 
-/** Where the parts of a record are in its file. */
+/** A record's header fields and the position of its data in the file. */
 interface RecordLayout {
   readonly type: RecordType;
   readonly crc: number;
@@ -165,8 +169,9 @@ interface RecordLayout {
 }
 
 /**
- * Reads the record's fields at `start`; `limit` is how far bytes may be read. Only etcd's own form is taken (these fields, this
- * order, shortest varints), because what stands around the data has no checksum: any other form is damage. Null then.
+ * Parses the record at `start`, reading no further than `limit`. Returns null unless it has etcd's canonical
+ * encoding (same fields, same order, shortest varints). The header has no checksum, so any other encoding
+ * counts as corruption.
  */
 export function parseRecord(bytes: Uint8Array, start: number, limit: number): RecordLayout | null {
   const type = start + 1 < limit ? (bytes[start + 1] as number) : 0;
@@ -204,7 +209,7 @@ function varintBytes(value: number): number {
   return size;
 }
 
-/** What stopped a reader before the end of the log. */
+/** The error that stopped a reader before the end of the log. */
 interface Damage {
   readonly kind: Extract<WalErrorKind, 'badFrame' | 'torn' | 'badRecord' | 'crcMismatch'>;
   readonly expected: string;
@@ -212,8 +217,8 @@ interface Damage {
 }
 
 /**
- * Walks the frames of one segment. `next()` moves to the next record and leaves it in the fields; false at the end of the log
- * or at damage, with `offset` at the frame that could not be read.
+ * Iterates over the frames of one segment. `next()` loads the next record into the fields. It returns false
+ * at the end of the log or on corruption, leaving `offset` at the unreadable frame.
  */
 export class SegmentReader {
   readonly bytes: Uint8Array;
@@ -251,9 +256,9 @@ export class SegmentReader {
       return this.stop('badRecord', `a record of ${length} bytes`, hex(bytes, start));
     }
     const { type, dataStart, dataEnd } = record;
-    // A crc record reseeds the chain; whether it may do so is for the reader of the log to say.
+    // A crc record reseeds the chain. `Replay` checks that it is valid at this position.
     const crc = type === RecordType.crc ? record.crc : crc32c(this.crc, bytes, dataStart, dataEnd);
-    if (crc !== record.crc) return this.stop('crcMismatch', crcText(crc), crcText(record.crc));
+    if (crc !== record.crc) return this.stop('crcMismatch', formatCrc(crc), formatCrc(record.crc));
     this.crc = crc;
     this.type = type;
     this.hasData = record.hasData;
@@ -269,7 +274,7 @@ export class SegmentReader {
   }
 }
 
-export function crcText(crc: number): string {
+export function formatCrc(crc: number): string {
   return `crc ${hexDigits(crc, 8)}`;
 }
 
@@ -281,11 +286,11 @@ function hex(bytes: Uint8Array, at: number): string {
   return `bytes ${text}`;
 }
 
-// --- what records hold
+// --- record payloads
 
 /**
- * An entry as the log holds it. An empty configuration change is written with its empty data field: without it, the bytes would
- * be those of a hard state, and nothing but the record's unchecked type would tell them apart.
+ * Encodes an entry for the WAL. An empty conf change keeps its empty data field. Otherwise its bytes would
+ * equal those of a hard state, and only the record type, which has no checksum, would distinguish them.
  */
 export function writeWalEntry(writer: ProtobufWriter, entry: Entry): void {
   writeEntry(writer, entry);
@@ -320,7 +325,7 @@ export function hardStateCodec(ids: NodeIdTable): HardStateCodec {
   };
 }
 
-/** A snapshot that the log goes on from (walpb.Snapshot). */
+/** The WAL record of a snapshot (walpb.Snapshot). */
 export interface SnapshotMark {
   readonly index: number;
   readonly term: number;
@@ -346,8 +351,8 @@ export function readSnapshotMark(reader: ProtobufReader): SnapshotMark {
 const scratch = new ProtobufWriter();
 
 /**
- * The value, or null if the bytes are not exactly what encoding it gives: a record whose type was damaged holds the bytes of
- * another type, and protobuf would read them without complaint.
+ * Decodes a value, and returns null unless re-encoding it gives the same bytes. This detects a corrupted
+ * record type, since protobuf would otherwise parse the bytes as the wrong type without an error.
  */
 export function decodedExactly<Value>(
   read: (reader: ProtobufReader) => Value,
@@ -372,35 +377,37 @@ export type WalErrorKind =
   | 'notFound'
   /** A file between the first and the last is missing. */
   | 'missingSegment'
-  /** A record's bytes do not fit the chain of checksums. */
+  /** A record's data does not match the CRC chain. */
   | 'crcMismatch'
-  /** A record stops short, or lacks a sector, where that can't be the trace of a crash: not in the last file. */
+  /**
+   * A record is truncated or lacks a sector where a crash cannot explain it, such as before the last file.
+   */
   | 'torn'
-  /** A frame's length field that no writer writes. */
+  /** A frame has an invalid length field. */
   | 'badFrame'
-  /** A record that no writer writes, or not in this place. */
+  /** A record is malformed or out of place. */
   | 'badRecord'
   /** An entry's index is beyond the end of the log. */
   | 'gap'
   /** Two metadata records differ. */
   | 'metadataConflict'
-  /** The log has no record of the snapshot to start from, or never committed it. */
+  /** The WAL has no record of the starting snapshot, or its index was never committed. */
   | 'snapshotNotFound'
-  /** The log's record of the snapshot to start from has another term. */
+  /** The WAL's record of the starting snapshot has a different term. */
   | 'snapshotMismatch';
 
-// For those who search for them.
+// etcd's wording for these errors, so that users can search for them.
 const etcdTexts: Partial<Record<WalErrorKind, string>> = {
   snapshotNotFound: 'snapshot not found',
   snapshotMismatch: 'snapshot mismatch',
 };
 
-/** A write-ahead log that can't be trusted or isn't there. Names the place, what was expected and what was found. */
+/** A corrupt or missing WAL. The message has the path, the offset, and what was expected and found. */
 export class WalError extends Error {
   override readonly name = 'WalError';
   readonly kind: WalErrorKind;
   readonly path: string;
-  /** Of the frame in the file, in bytes. */
+  /** The offset of the frame in its file. */
   readonly offsetBytes: number;
 
   constructor(kind: WalErrorKind, path: string, offsetBytes: number, expected: string, found: string) {

@@ -1,8 +1,8 @@
 /**
- * Opens a log after a restart: finds the files that are needed, reads them, cuts off a torn tail and makes durable what it found.
+ * WAL recovery: selects the needed segments, reads them, truncates a torn tail and syncs the result.
  *
- * A snapshot stands for the log up to its index. So a log may be opened from there on, and files before it may be missing, even
- * with holes: a purge removes them without a sync, and a crash may bring any of them back.
+ * A snapshot replaces the log up to its index, so earlier segments may be missing. They may even have gaps,
+ * because a purge does not sync its removals and a crash can restore any of the files.
  */
 import { NodeIdTable } from '../../base/ids.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
@@ -18,52 +18,55 @@ import {
 import { type ReadLog, readLog } from './replay.ts';
 import { Wal, type WalOptions, type WalTail } from './wal.ts';
 
-export interface Recovered {
-  /** Ready to be appended to. Answer nothing that rests on what was recovered before a `sync` of it has completed. */
+export interface RecoveredWal {
+  /**
+   * Ready for appends. Do not send a response that depends on recovered state until a `sync` has completed.
+   */
   readonly wal: Wal;
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
-  /** From the one after the snapshot on (from index 1 without one), without gaps. */
+  /** The contiguous entries after the snapshot, or from index 1 without one. */
   readonly entries: readonly Entry[];
-  /** In the order of their records, in the files that were read. */
+  /** The snapshot records in the files that were read, in WAL order. */
   readonly snapshots: readonly SnapshotMark[];
-  /** Bytes of a torn tail that were cut off; 0 for a log with a whole end. */
-  readonly cutBytes: number;
+  /** The number of bytes truncated from a torn tail, or 0. */
+  readonly truncatedBytes: number;
 }
 
-/** Where a log begins that no snapshot has shortened. */
+/** The starting point of a WAL without a snapshot. */
 export const noSnapshot: SnapshotMark = { index: 0, term: 0 };
 
 /**
- * Reads a log after a restart, from a snapshot on (`noSnapshot`: from its first entry on). Only the files that may hold what follows
- * the snapshot are read. The log must have a record of it ('snapshotNotFound', and 'snapshotMismatch' if its term is another) and have
- * committed it: see `validSnapshots`. A torn tail of the last file is cut off, and what follows the log's end becomes zeros. Throws
- * WalError if there is no log or it can't be trusted, DiskError if it can't be read.
+ * Opens a WAL after a restart, starting at `snapshot` (`noSnapshot` for the beginning). Reads only the files
+ * that can hold later entries, and truncates a torn tail in the last file.
+ *
+ * The snapshot must be recorded and committed in the WAL (see `validSnapshots`). Throws WalError if it is
+ * not, or if the WAL is missing or corrupt. Throws DiskError on a read error.
  */
 export function openWal(
   disk: Disk,
   directory: string,
   snapshot: SnapshotMark,
   options: WalOptions,
-): Recovered {
+): RecoveredWal {
   const segments = listSegments(disk, directory);
   const { from, wanted } = segmentsFrom(segments, directory, snapshot.index);
   const ids = options.ids ?? new NodeIdTable();
   const log = readLog(disk, directory, wanted, snapshot, ids, options.bugs);
-  return repaired(disk, directory, log, { segments, keptFrom: from }, { ...options, ids });
+  return repairAndOpen(disk, directory, log, { segments, keptFrom: from }, { ...options, ids });
 }
 
-/** The log, once its last file is fit to be appended to. */
-function repaired(
+/** Repairs the last file and opens the WAL for appending. */
+function repairAndOpen(
   disk: Disk,
   directory: string,
   { replay, tail }: ReadLog,
   files: Pick<WalTail, 'segments' | 'keptFrom'>,
   options: WalOptions,
-): Recovered {
+): RecoveredWal {
   const { metadata, hardState, entries, snapshots, lastIndex } = replay;
   if (metadata === null) throw replay.error('badRecord', 'a metadata record', 'none');
-  const { path, bytes, crc, cutBytes } = tail;
+  const { path, bytes, crc, truncatedBytes } = tail;
   const offsetBytes = (options.bugs ?? noBugs).has('log-reopens-at-start') ? 0 : tail.end;
   const position = { ...files, metadata, hardState, crc, offsetBytes, lastIndex };
   const wal = new Wal(disk, directory, position, options);
@@ -77,15 +80,15 @@ function repaired(
     wal.step(() => disk.sync(copy, options.stepToken));
   }
   if (tail.end < bytes.length) disk.truncate(path, tail.end);
-  // Also makes durable what a killed process had left in the page cache; written again, because the cache counts as clean what a
-  // failed sync never brought to the platter.
+  // Rewrite and sync the file. A killed process may have left data only in the page cache, and a failed sync
+  // may have left pages marked clean that never reached the disk.
   disk.write(path, 0, bytes.subarray(0, tail.end));
   wal.step(() => disk.sync(path, options.stepToken));
   wal.step(() => disk.syncDirectory(directory, options.stepToken));
-  return { wal, metadata, hardState, entries, snapshots, cutBytes };
+  return { wal, metadata, hardState, entries, snapshots, truncatedBytes };
 }
 
-// --- which files
+// --- selecting segments
 
 /** The log's files, first to last. Throws WalError if there are none. */
 export function listSegments(disk: Disk, directory: string): SegmentName[] {
@@ -98,7 +101,10 @@ export function listSegments(disk: Disk, directory: string): SegmentName[] {
   return segments.sort((a, b) => a.sequence - b.sequence || a.firstIndex - b.firstIndex);
 }
 
-/** The files to read for what follows an index: from the last one that was begun at or below it. */
+/**
+ * Selects the files needed for entries after `index`, starting with the last file whose first index is <=
+ * `index`.
+ */
 function segmentsFrom(
   segments: readonly SegmentName[],
   directory: string,
@@ -110,7 +116,7 @@ function segmentsFrom(
     const found = `the first begins at ${segments[0]?.firstIndex}`;
     throw new WalError('missingSegment', path, 0, `a file that begins at index ${index} or below`, found);
   }
-  const broken = lastHole(segments);
+  const broken = lastGap(segments);
   if (broken > from) {
     const expected = `number ${(segments[broken - 1] as SegmentName).sequence + 1}`;
     const found = `number ${(segments[broken] as SegmentName).sequence}`;
@@ -119,13 +125,15 @@ function segmentsFrom(
   return { from, wanted: segments.slice(from) };
 }
 
-/** The longest row of files without a hole that ends with the last one. */
-export function lastRow(segments: readonly SegmentName[]): readonly SegmentName[] {
-  return segments.slice(lastHole(segments));
+/** Returns the longest suffix of segments with consecutive sequence numbers. */
+export function contiguousSuffix(segments: readonly SegmentName[]): readonly SegmentName[] {
+  return segments.slice(lastGap(segments));
 }
 
-/** Position of the last file that does not follow the one before it; 0 if all do. */
-function lastHole(segments: readonly SegmentName[]): number {
+/**
+ * Returns the position of the last segment that follows a gap in sequence numbers, or 0 if there is no gap.
+ */
+function lastGap(segments: readonly SegmentName[]): number {
   for (let i = segments.length - 1; i > 0; i--) {
     if (segments[i]?.sequence !== (segments[i - 1] as SegmentName).sequence + 1) return i;
   }
@@ -136,19 +144,19 @@ function pathOf(directory: string, segment: SegmentName | undefined): string {
   return segment === undefined ? directory : `${directory}/${formatSegmentName(segment)}`;
 }
 
-// --- reading without changing anything
+// --- read-only access
 
 /**
- * The snapshots that a member may start from, oldest first: those with a record in the log that the log also committed. A
- * record above the commit index is that of a crash between it and the hard state (etcd: ValidSnapshotEntries). Reads all files,
- * changes none. Throws WalError and DiskError.
+ * Returns the snapshots that a member may start from, oldest first: those recorded in the WAL at or below its
+ * commit index (etcd: ValidSnapshotEntries). A higher one results from a crash between writing the record and
+ * the hard state. Modifies no files. Throws WalError and DiskError.
  */
 export function validSnapshots(
   disk: Disk,
   directory: string,
   bugs: BugSwitches = noBugs,
 ): readonly SnapshotMark[] {
-  const segments = lastRow(listSegments(disk, directory));
+  const segments = contiguousSuffix(listSegments(disk, directory));
   const { snapshots, hardState } = readLog(disk, directory, segments, null, new NodeIdTable(), bugs).replay;
   return snapshots.filter(({ index }) => index <= hardState.commit);
 }
@@ -158,13 +166,13 @@ interface WalSummary {
   readonly hardState: HardState;
   readonly entryCount: number;
   readonly lastIndex: number;
-  /** Bytes of a torn tail, which opening the log would cut off. */
+  /** Bytes of a torn tail, which opening the WAL would truncate. */
   readonly tornBytes: number;
-  /** The 64-bit ids that the numbers here stand for, such as the vote's. */
+  /** Maps the node ids in this summary, such as the vote, to their 64-bit ids. */
   readonly ids: NodeIdTable;
 }
 
-/** Reads what opening the log at this snapshot would read, and changes nothing. Throws WalError as opening would. */
+/** A dry run of `openWal`: reads the same files and throws the same errors, but modifies nothing. */
 export function verifyWal(disk: Disk, directory: string, snapshot: SnapshotMark): WalSummary {
   const { wanted } = segmentsFrom(listSegments(disk, directory), directory, snapshot.index);
   const ids = new NodeIdTable();
@@ -175,7 +183,7 @@ export function verifyWal(disk: Disk, directory: string, snapshot: SnapshotMark)
     hardState: replay.hardState,
     entryCount: replay.entries.length,
     lastIndex: replay.lastIndex,
-    tornBytes: tail.cutBytes,
+    tornBytes: tail.truncatedBytes,
     ids,
   };
 }

@@ -1,14 +1,14 @@
 /**
- * Reads a log from its first record to its last and keeps what holds at the end.
+ * Replays a WAL from its first record to its last.
  *
- * Nothing in the log is ever changed, so later records overrule earlier ones:
+ * The WAL is append-only, so later records supersede earlier ones:
  *
- *     entry 5 of term 1, entry 6 of term 1      written by a follower of term 1's leader
- *     state term 2                              which is deposed
- *     entry 5 of term 2                         the new leader has another entry 5: the old 5 and 6 are gone
+ *     entry 5 of term 1, entry 6 of term 1    received from the leader of term 1
+ *     state term 2                            that leader is deposed
+ *     entry 5 of term 2                       replaces the old entries 5 and 6
  *
- * A record's type has no checksum. So what may stand where, and whether a hard state could follow the one before it, is checked
- * here: terms and commit index never go back, a committed entry is never replaced, and there are no gaps.
+ * A record's type has no checksum, so replay also validates the sequence of records. Terms and the commit
+ * index must not decrease, a committed entry must not be replaced, and indexes must have no gaps.
  */
 import { equalBytes, writeUint64 } from '../../base/bytes.ts';
 import type { NodeIdTable } from '../../base/ids.ts';
@@ -18,7 +18,7 @@ import type { Disk } from '../../ports.ts';
 import { emptyHardState, type Entry, type HardState, makeEntry } from '../../raft/entry.ts';
 import { readEntry } from '../../raft/wire.ts';
 import {
-  crcText,
+  formatCrc,
   decodedExactly,
   formatSegmentName,
   type HardStateCodec,
@@ -36,24 +36,24 @@ import { isTornTail, isZero, lostBit, lostLength } from './tail.ts';
 
 export interface ReadLog {
   readonly replay: Replay;
-  readonly tail: Tail;
+  readonly tail: LastSegment;
 }
 
-/** What is to be done to the last file before it may be appended to. */
-interface Tail {
+/** The state of the last file, used to repair it before appending. */
+interface LastSegment {
   readonly path: string;
-  /** The file's, with what was put back. */
+  /** The file's contents, including any restored bits. */
   readonly bytes: Uint8Array;
   readonly end: number;
   readonly crc: number;
-  readonly cutBytes: number;
-  /** A record stops short: the file is kept as `.broken`. */
+  readonly truncatedBytes: number;
+  /** Whether the last record is torn. A copy of the file is then kept as `.broken`. */
   readonly broken: boolean;
 }
 
 /**
- * Reads these segments, of which the last is the log's last, without changing anything. The entries after `base` are kept;
- * with null none are, and the log need not go on from anywhere. Throws WalError and DiskError.
+ * Reads the segments, which must end with the WAL's last one, without modifying them. Keeps the entries after
+ * `base`. If `base` is null, keeps no entries and requires no snapshot record. Throws WalError and DiskError.
  */
 export function readLog(
   disk: Disk,
@@ -64,24 +64,24 @@ export function readLog(
   bugs: BugSwitches = noBugs,
 ): ReadLog {
   const replay = new Replay(base, ids, !bugs.has('log-chain-per-file'));
-  let tail: Tail | null = null;
+  let tail: LastSegment | null = null;
   let crc: number | null = null;
   segments.forEach((segment, position) => {
     const path = `${directory}/${formatSegmentName(segment)}`;
     if (position === 0) replay.startLog(segment.firstIndex);
     replay.startSegment(path);
     const bytes = disk.read(path, 0, disk.sizeBytes(path));
-    const isTorn = position === segments.length - 1 ? tornBy(bugs) : () => false;
+    const isTorn = position === segments.length - 1 ? tornTailPredicate(bugs) : () => false;
     tail = readSegment(path, bytes, replay, crc, position === segments.length - 1, isTorn);
     crc = tail.crc;
     replay.finishSegment(tail.end);
   });
   replay.finishLog();
-  return { replay, tail: tail as unknown as Tail };
+  return { replay, tail: tail as unknown as LastSegment };
 }
 
-/** What at the end of the log's last file counts as the trace of a crash. */
-function tornBy(bugs: BugSwitches): (reader: SegmentReader) => boolean {
+/** Returns the predicate that decides whether an error in the last file is a torn write. */
+function tornTailPredicate(bugs: BugSwitches): (reader: SegmentReader) => boolean {
   if (bugs.has('log-cut-at-any-damage')) return () => true;
   if (bugs.has('torn-tail-is-fatal')) return () => false;
   return isTornTail;
@@ -94,7 +94,7 @@ function readSegment(
   crcBefore: number | null,
   last: boolean,
   isTorn: (reader: SegmentReader) => boolean,
-): Tail {
+): LastSegment {
   const reader = new SegmentReader(bytes, crcBefore ?? 0);
   let before = crcBefore;
   for (;;) {
@@ -107,16 +107,19 @@ function readSegment(
   const { offset, crc, damage } = reader;
   const whole = damage === null && isZero(bytes, offset, bytes.length);
   if (!whole && !isTorn(reader)) {
-    const stale = { kind: 'badRecord', expected: 'zeros behind the end', found: 'other bytes' } as const;
+    const stale = { kind: 'badRecord', expected: 'zeros after the last record', found: 'other bytes' } as const;
     const { kind, expected, found } = damage ?? stale;
     throw new WalError(kind, path, offset, expected, found);
   }
   let end = bytes.length;
   while (end > offset && bytes[end - 1] === 0) end--;
-  return { path, bytes, end: offset, crc, cutBytes: end - offset, broken: damage !== null };
+  return { path, bytes, end: offset, crc, truncatedBytes: end - offset, broken: damage !== null };
 }
 
-/** Puts back what a lost sector is known to have held, so that the reader can go on; false if there is nothing like that. */
+/**
+ * Restores a lost length field or bit if the CRC proves its value, so that reading can continue. Returns
+ * whether it did.
+ */
 function restore(reader: SegmentReader): boolean {
   const { bytes, offset } = reader;
   if (reader.damage === null) {
@@ -131,20 +134,20 @@ function restore(reader: SegmentReader): boolean {
   return true;
 }
 
-/** Takes the records in order. */
+/** Validates and accumulates WAL records in order. */
 export class Replay {
   metadata: Uint8Array | null = null;
   hardState: HardState = emptyHardState;
-  /** Without gaps, from the one after the base on. */
+  /** The contiguous entries after `base`. */
   readonly entries: Entry[] = [];
   readonly snapshots: SnapshotMark[] = [];
   /** Index of the last entry or of a snapshot that replaced the log, 0 for none. */
   lastIndex = 0;
-  /** Of the entry at `lastIndex`; 0 if it stands in a file before the first one read. */
+  /** The term of the entry at `lastIndex`, or 0 if that entry precedes the files read. */
   private lastTerm = 0;
-  /** Null: nobody wants the entries. */
+  /** The snapshot to start from. Null if the caller does not need entries. */
   private readonly base: SnapshotMark | null;
-  /** A log without a snapshot has the mark of index 0 at its beginning (etcd: wal.Create). */
+  /** Whether the record of `base` was seen. A new WAL starts with a record for index 0 (etcd: wal.Create). */
   private baseFound: boolean;
   /** Term of the entry at the base's index, 0 if none was read. */
   private termAtBase = 0;
@@ -154,7 +157,7 @@ export class Replay {
   private recordsInSegment = 0;
   private readonly chained: boolean;
 
-  /** `chained`: a file that does not continue the checksums of the file before is refused, as it must be. */
+  /** `chained` checks that each file continues the previous file's CRC. Only an injected bug turns it off. */
   constructor(base: SnapshotMark | null, ids: NodeIdTable, chained = true) {
     this.base = base;
     this.chained = chained;
@@ -162,7 +165,10 @@ export class Replay {
     this.codec = hardStateCodec(ids);
   }
 
-  /** Before the first segment: a file is named after the index that followed the log's last one when it was begun. */
+  /**
+   * Call before the first segment, with the index from its name: one more than the last index when it was
+   * created.
+   */
   startLog(firstIndex: number): void {
     this.lastIndex = Math.max(0, firstIndex - 1);
   }
@@ -172,7 +178,10 @@ export class Replay {
     this.recordsInSegment = 0;
   }
 
-  /** A segment's first records are written before it gets its name, so they can't be missing because of a crash. */
+  /**
+   * Checks the segment's two header records. They are synced before the file is renamed, so a crash cannot
+   * lose them.
+   */
   finishSegment(endOffset: number): void {
     this.offset = endOffset;
     if (this.recordsInSegment < 2) {
@@ -180,11 +189,11 @@ export class Replay {
     }
   }
 
-  /** After the last segment: what was read must be a log that goes on from the base. */
+  /** Call after the last segment. Checks that the log continues from `base` and reaches the commit index. */
   finishLog(): void {
     const { base, entries } = this;
     if (base === null) return;
-    if (!this.baseFound) throw this.error('snapshotNotFound', markText(base), 'no record of it');
+    if (!this.baseFound) throw this.error('snapshotNotFound', formatMark(base), 'no record of it');
     const { commit } = this.hardState;
     if (base.index > commit) {
       throw this.error('snapshotNotFound', `a commit of at least ${base.index}`, `commit ${commit}`);
@@ -211,7 +220,7 @@ export class Replay {
       throw this.error('badRecord', 'a crc record as number 0 and nowhere else', found);
     }
     if (this.chained && crcBefore !== null && crcBefore !== reader.crc) {
-      throw this.error('crcMismatch', crcText(crcBefore), crcText(reader.crc));
+      throw this.error('crcMismatch', formatCrc(crcBefore), formatCrc(reader.crc));
     }
   }
 
@@ -227,7 +236,7 @@ export class Replay {
     this.metadata = reader.data.slice();
   }
 
-  /** An entry replaces the one at its index and all that follow: they were a deposed leader's. */
+  /** An entry replaces the one at its index and all later ones, which came from a deposed leader. */
   private takeEntry(data: Uint8Array): void {
     const entry = decodedExactly(readEntry, writeWalEntry, data);
     if (entry === null) throw this.error('badRecord', 'an entry', `${data.length} other bytes`);
@@ -261,7 +270,7 @@ export class Replay {
       throw this.error('gap', expected, `index ${entry.index}`);
     }
     if (place < entries.length) entries.length = Math.max(0, place);
-    // With data of its own: a view would keep the whole segment in memory.
+    // Copy the data, because a view would keep the whole segment in memory.
     if (place >= 0) entries.push(makeEntry(entry.term, entry.index, entry.type, entry.data.slice()));
     else this.termAtBase = place === -1 ? entry.term : 0;
   }
@@ -294,14 +303,14 @@ export class Replay {
   }
 
   /**
-   * A snapshot from the leader replaces a log that lacks its entry or has another one there; entries beyond were a deposed
-   * leader's. The member's own snapshots name an entry of the log and change nothing.
+   * Applies a snapshot record. A snapshot from the leader replaces a log that lacks its entry or conflicts
+   * with it. The member's own snapshots refer to an entry in the log and change nothing.
    */
   private applySnapshot(mark: SnapshotMark): void {
     const { base, entries } = this;
     const place = base === null ? -1 : mark.index - base.index - 1;
     if (base !== null && mark.index === base.index) {
-      if (mark.term !== base.term) throw this.error('snapshotMismatch', markText(base), markText(mark));
+      if (mark.term !== base.term) throw this.error('snapshotMismatch', formatMark(base), formatMark(mark));
       this.baseFound = true;
     }
     const known = place >= 0 ? (entries[place]?.term ?? 0) : place === -1 ? this.termAtBase : mark.term;
@@ -318,6 +327,6 @@ export class Replay {
   }
 }
 
-function markText({ index, term }: SnapshotMark): string {
+function formatMark({ index, term }: SnapshotMark): string {
   return `a snapshot of index ${index}, term ${term}`;
 }

@@ -1,34 +1,34 @@
 /**
- * Did a crash leave this end of the log, or did the disk lose what it had promised?
+ * Distinguishes a torn write at the end of the WAL from corruption of synced data.
  *
- * A disk writes sectors of 512 bytes, each whole or not at all and in any order. The log is only appended to, so a sector that
- * a crash kept from the disk is all zeros after the synced part, or lies beyond the end of the file. Here the first 328 bytes are
- * synced, and a record in bytes 328 to 1359 was on its way when the power went:
+ * A disk writes 512-byte sectors atomically and in any order. The WAL is append-only, so a sector lost in a
+ * crash is either zero after the synced part or beyond the end of the file. Here 328 bytes are synced, and
+ * the power fails while a record is written to bytes 328 to 1359:
  *
- *     lost                         found                           done
- *     bytes 328 to 511             no length at 328                the log ends at 328; what follows is cut off
- *     bytes 512 to 1023            a record with a zero sector     torn: cut at 328, and the file is kept as .broken
- *     bytes 1024 to 1359           a record that stops short       torn, too
- *     nothing, but a bit flipped   a wrong checksum, no zeros      damage: the log is refused
+ *     lost                 found                         action
+ *     bytes 328 to 511     no length at 328              the log ends at 328: truncate the rest
+ *     bytes 512 to 1023    a record with a zero sector   torn: truncate at 328, keep a .broken copy
+ *     bytes 1024 to 1359   a truncated record            torn: same as above
+ *     one flipped bit      bad CRC, no zero sector       corrupt: refuse to open
  *
- * Nobody had been told of a record that was never synced, so cutting it off is right. Cutting off damage would throw away
- * acknowledged entries without a word. The tests are narrower than etcd's, which takes any chunk of zeros inside of the record
- * for a torn tail, and so some flipped bits.
+ * An unsynced record was never acknowledged, so truncating it is safe. Truncating corrupt data would silently
+ * lose acknowledged entries. These checks are stricter than etcd's, which treats any zero chunk in a record
+ * as a torn write and so accepts some bit flips.
  */
 import { crc32c } from '../../base/crc32c.ts';
 import { sectorBytes } from '../../limits.ts';
 import { frameLength, lengthFieldBytes, parseRecord, type SegmentReader } from './record.ts';
 
-/** What stopped the reader is the trace of a crash: the log may be cut there. */
+/** Whether the reader stopped at a torn write, so that the log can safely be truncated there. */
 export function isTornTail(reader: SegmentReader): boolean {
   const { bytes, offset, damage } = reader;
   if (damage === null) {
-    // The rest of the sector is zero: it was lost. Or as much is zero as a record takes at least: a write failed here, and the next one
-    // did not. No single bad bit takes that much away.
+    // Either the rest of the sector is zero (a lost sector), or at least a minimal frame is zero (a failed
+    // write followed by a successful one). A single bit flip can cause neither.
     return isZero(bytes, offset, sectorEnd(offset)) || isZero(bytes, offset, offset + frameBytesMin);
   }
   if (bytes.length - offset < lengthFieldBytes) return true;
-  // A length field lies in one sector: it is there or it is zero.
+  // A length field lies within one sector, so a crash leaves it either intact or zero.
   const length = frameLength(bytes, offset);
   if (length < 0) return false;
   const start = offset + lengthFieldBytes;
@@ -51,22 +51,22 @@ function sectorEnd(offset: number): number {
   return (Math.floor(offset / sectorBytes) + 1) * sectorBytes;
 }
 
-/** Type, crc and length of a record take this much at most. */
+/** Maximum size of a record's type, crc and length fields. */
 const headerBytesMax = 14;
 
-/** The record's own length, where it can be read, is not the frame's. */
+/** Whether the record's header disagrees with the frame length in a way that a lost sector cannot explain. */
 function headerContradicts(bytes: Uint8Array, start: number, end: number): boolean {
   const boundary = start % sectorBytes === 0 ? start : sectorEnd(start);
   const record = parseRecord(bytes, start, bytes.length);
   if (record !== null && (record.dataStart <= boundary || !isZero(bytes, boundary, sectorEnd(boundary)))) {
     return record.dataEnd !== end;
   }
-  // Unreadable: because the header goes on in a lost sector, or because it is damaged.
+  // The header is unreadable, either because it continues into a lost sector or because it is corrupt.
   const straddles = boundary < start + headerBytesMax && isZero(bytes, boundary, sectorEnd(boundary));
   return !straddles;
 }
 
-/** A sector that the record reaches into from its first byte on is zero to its end, whatever should follow there. */
+/** Whether the record extends into a sector that is entirely zero. */
 function hasLostSector(bytes: Uint8Array, frameStart: number, recordEnd: number): boolean {
   for (let sector = sectorEnd(frameStart); sector < recordEnd; sector += sectorBytes) {
     if (isZero(bytes, sector, sector + sectorBytes)) return true;
@@ -74,12 +74,12 @@ function hasLostSector(bytes: Uint8Array, frameStart: number, recordEnd: number)
   return false;
 }
 
-// --- a loss that looks like a single bad bit, or the other way round
+// --- cases where a lost sector and a single bit flip are indistinguishable
 
 /**
- * A crash that lost the sector with a record's length field may have kept the record itself, if the field is the last thing in
- * its sector; so may one flipped bit in a length that is a power of two. Returns the length if a record that continues the
- * chain stands there, or 0. Taking it is right both ways: it was written, and it may have been acknowledged.
+ * Recovers a zeroed length field at the very end of a sector. The cause is either a lost sector or one
+ * flipped bit in a power-of-two length. Returns the length if a record with a valid CRC follows, otherwise 0.
+ * Keeping the record is safe in both cases, and necessary if it was acknowledged.
  */
 export function lostLength(reader: SegmentReader): number {
   const { bytes, offset } = reader;
@@ -93,15 +93,15 @@ export function lostLength(reader: SegmentReader): number {
   return fits ? length : 0;
 }
 
-/** One bit of a record: its byte in the file (-1: the checksum field itself) and its place in the byte. */
+/** One bit of a record: the byte's offset in the file (-1 for the CRC field itself) and a bit mask. */
 interface Bit {
   readonly offset: number;
   readonly mask: number;
 }
 
 /**
- * A lost sector that held a single set bit of the record looks exactly like that bit flipped. Setting it again is right both
- * ways, as with `lostLength`. Null if that is not what happened.
+ * Finds a lost bit. Losing a sector that held exactly one set bit looks the same as flipping that bit, and
+ * restoring it is safe in both cases. Returns null if the error has another cause.
  */
 export function lostBit(reader: SegmentReader): Bit | null {
   const { bytes, offset, damage } = reader;
@@ -113,9 +113,11 @@ export function lostBit(reader: SegmentReader): Bit | null {
 }
 
 /**
- * Zeros may also be what the record holds, and then one bad bit elsewhere in it looks like a tear. The difference of the
- * checksums tells which bit, for each gives its own; null if no single one does. (A tear of many bits passes for one flipped
- * bit once in 2^32 per bit, and is then reported as damage.)
+ * Returns the single flipped bit that explains a CRC mismatch, or null. This matters because a record may
+ * legitimately contain a zero sector, and a bit flip elsewhere in it would then look like a torn write.
+ *
+ * Each bit produces a distinct CRC difference. A real torn write matches one by accident with probability
+ * 2^-32 per bit, and is then reported as corruption.
  */
 function flippedBit(reader: SegmentReader, start: number): Bit | null {
   const { bytes } = reader;
@@ -124,7 +126,7 @@ function flippedBit(reader: SegmentReader, start: number): Bit | null {
   const { dataStart, dataEnd } = record;
   const difference = (crc32c(reader.crc, bytes, dataStart, dataEnd) ^ record.crc) >>> 0;
   if ((difference & (difference - 1)) === 0) return { offset: -1, mask: 0 };
-  // What a flipped bit in the last byte does to the checksum; then in the byte before it, and so on.
+  // Compute each bit's effect on the CRC, starting at the last byte and moving backwards.
   const effects = Array.from({ length: 8 }, (_, bit) => rawStep(1 << bit));
   for (let offset = dataEnd - 1; offset >= dataStart; offset--) {
     for (let bit = 0; bit < 8; bit++) {

@@ -1,17 +1,16 @@
 /**
- * The write-ahead log of a running member. Hard states and entries are appended and synced before anybody hears of them; the
- * log is never changed otherwise.
+ * The append-only write-ahead log of a running member. Hard states and entries are synced before they are
+ * acknowledged.
  *
- * Some steps must be durable before the next may reach the disk. When a segment has grown to its size:
+ * When a segment is full, the WAL rotates to a new one in these steps:
  *
- *     write       the rest into the old file; the first records of the next one into <next>.tmp
- *     sync        both. Only the last file of a log may have a torn tail, so the old one must be whole first
- *     rename      <next>.tmp becomes <next>
- *     sync        the directory, so that the name is there after a crash
- *     write       what was saved meanwhile, into the new file
+ *     write    the rest of the old file, and the header records of <next>.tmp
+ *     sync     both. Only the last file may have a torn tail, so the old one must be complete first
+ *     rename   <next>.tmp to <next>
+ *     sync     the directory, so that the new name survives a crash
+ *     write    the records saved in the meantime to the new file
  *
- * While that goes on (`ready` is false), what is saved stays in memory and syncs wait: their tokens complete when everything is
- * durable.
+ * During rotation (`ready` is false), saved records are buffered in memory and syncs are deferred.
  */
 import { assert } from '../../base/assert.ts';
 import { NodeIdTable } from '../../base/ids.ts';
@@ -33,21 +32,21 @@ import {
 } from './record.ts';
 
 export interface WalOptions {
-  /** A disk token that the log uses for its own steps; the member hands its completions to `onDisk`. */
+  /** The token for the WAL's internal syncs. The member must pass their completions to `onDisk`. */
   readonly stepToken: Token;
-  /** A segment that has grown to this size is followed by a new one. */
+  /** The WAL rotates to a new segment at this size. */
   readonly segmentBytes?: number;
   /**
-   * Zeros are written so far ahead of the log's end; absent: none. A sync of bytes that the file has already needs no commit of the file system's
-   * journal. Readers take zeros for the end, since etcd makes its files large in advance.
+   * Bytes of zeros to write ahead of the log's end. Default: none. Syncing already allocated bytes avoids a
+   * file system journal commit. Readers treat zeros as the end of the log, because etcd also preallocates.
    */
   readonly preallocationBytes?: number;
-  /** For a log with ids of 64 bits; the log makes one of its own if it gets none. */
+  /** Maps 64-bit node ids. Default: a new table. */
   readonly ids?: NodeIdTable;
   readonly bugs?: BugSwitches;
 }
 
-/** Where a recovered or new log goes on. */
+/** The append position and state of a new or recovered WAL. */
 export interface WalTail {
   readonly segments: readonly SegmentName[];
   /** Position of the first segment that is still needed; 0 if left out. */
@@ -72,14 +71,14 @@ export class Wal {
   private hardState: HardState;
   private keptFrom: number;
   private lastIndex: number;
-  /** End of the log in its last file, without what still waits in the writer. */
+  /** The end of the log in the last file, excluding records still buffered in `writer`. */
   private offset: number;
-  /** Where the zeros behind that end. */
+  /** The end of the preallocated zeros in the last file. */
   private allocatedBytes = 0;
   private tailPath: string;
-  /** Steps submitted and not completed; the log is written to only at 0. */
-  private stepsUnderWay = 0;
-  private naming: Naming | null = null;
+  /** Internal syncs in flight. Writes are buffered until this is 0. */
+  private stepsInFlight = 0;
+  private pendingRename: PendingRename | null = null;
   private waitingSyncs: Token[] = [];
   private readonly syncsNames: boolean;
 
@@ -102,8 +101,9 @@ export class Wal {
   }
 
   /**
-   * Starts an empty log. Its directory appears under its name only when its first file is complete; call `sync` to learn when
-   * that is durable. The parent directory must exist. A half-made log of an earlier attempt is replaced.
+   * Creates an empty WAL. Its directory gets its final name only when the first file is complete. Call `sync`
+   * to wait until that is durable. The parent directory must exist. Leftovers of an earlier attempt are
+   * replaced.
    */
   static create(disk: Disk, directory: string, metadata: Uint8Array, options: WalOptions): Wal {
     assert(!walExists(disk, directory), `${directory} already holds a log`);
@@ -117,23 +117,23 @@ export class Wal {
       offsetBytes: 0,
     };
     const wal = new Wal(disk, directory, tail, options);
-    const making = `${directory}.tmp`;
-    for (const name of disk.list(making)) disk.remove(`${making}/${name}`);
-    disk.makeDirectory(making);
+    const tempPath = `${directory}.tmp`;
+    for (const name of disk.list(tempPath)) disk.remove(`${tempPath}/${name}`);
+    disk.makeDirectory(tempPath);
     wal.writer.append(RecordType.crc, null);
     wal.writer.append(RecordType.metadata, metadata);
     wal.append(RecordType.snapshot, writeSnapshotMark, { index: 0, term: 0 });
-    const file = `${making}/${formatSegmentName(first)}`;
+    const file = `${tempPath}/${formatSegmentName(first)}`;
     wal.flushTo(file);
     wal.step(() => disk.sync(file, wal.stepToken));
-    wal.step(() => disk.syncDirectory(making, wal.stepToken));
-    wal.naming = { from: making, to: directory, parent: parentOf(directory) };
+    wal.step(() => disk.syncDirectory(tempPath, wal.stepToken));
+    wal.pendingRename = { from: tempPath, to: directory, parent: parentOf(directory) };
     return wal;
   }
 
-  /** False while a step is under way; saving and syncing are allowed all the same. */
+  /** False while an internal sync is in flight. `save` and `sync` may still be called. */
   get ready(): boolean {
-    return this.stepsUnderWay === 0;
+    return this.stepsInFlight === 0;
   }
 
   /** The segment files, first to last. */
@@ -148,13 +148,13 @@ export class Wal {
 
   private get lastSegment(): SegmentName {
     const last = this.segments.at(-1);
-    assert(last !== undefined, 'a log has a segment');
+    assert(last !== undefined, 'a WAL must have at least one segment');
     return last;
   }
 
   /**
-   * Appends entries, then the hard state (null or empty: none). Returns whether answers that rest on them must wait for a sync.
-   * Write errors come with the completion of the next sync.
+   * Appends the entries, then the hard state unless it is null or empty. Returns whether responses that
+   * depend on them must wait for a sync. The next sync's completion reports any write error.
    */
   save(hardState: HardState | null, entries: readonly Entry[]): boolean {
     const needsSync = mustSync(hardState, this.hardState, entries.length);
@@ -180,12 +180,12 @@ export class Wal {
     this.writer.append(type, body.written, body.length);
   }
 
-  /** Makes the saved hard state say that this entry is committed, if it does not yet. */
+  /** Saves a hard state with this commit index, unless the saved one is already as high. */
   saveCommit(commit: number): void {
     if (this.hardState.commit < commit) this.save({ ...this.hardState, commit }, []);
   }
 
-  /** Notes that the state up to this entry is in a snapshot, whose file must be durable already. */
+  /** Appends a snapshot record. The snapshot file must already be durable. */
   saveSnapshot(mark: SnapshotMark): void {
     this.append(RecordType.snapshot, writeSnapshotMark, mark);
     if (mark.index > this.lastIndex) this.lastIndex = mark.index;
@@ -199,35 +199,35 @@ export class Wal {
   }
 
   /**
-   * Tells of a completed sync. True if it was one of the log's own steps. A sync that failed must not be handed over: the log
-   * is not to be trusted any more, and the member stops.
+   * Handles a successful sync. Returns true if it was one of the WAL's internal syncs. After a failed sync
+   * the WAL's contents are unknown, so the member must stop instead of calling this.
    */
   onDisk(token: Token): boolean {
     if (token !== this.stepToken) return false;
-    assert(this.stepsUnderWay > 0, 'a completed step of the log was under way');
-    this.stepsUnderWay--;
-    if (this.stepsUnderWay > 0) return true;
-    const { naming, disk } = this;
-    if (naming === null) {
-      this.goOn();
+    assert(this.stepsInFlight > 0, 'an internal WAL sync completed while none was in flight');
+    this.stepsInFlight--;
+    if (this.stepsInFlight > 0) return true;
+    const { pendingRename, disk } = this;
+    if (pendingRename === null) {
+      this.resume();
       return true;
     }
-    this.naming = null;
-    disk.rename(naming.from, naming.to);
-    if (this.syncsNames) this.step(() => disk.syncDirectory(naming.parent, this.stepToken));
-    else this.goOn();
+    this.pendingRename = null;
+    disk.rename(pendingRename.from, pendingRename.to);
+    if (this.syncsNames) this.step(() => disk.syncDirectory(pendingRename.parent, this.stepToken));
+    else this.resume();
     return true;
   }
 
   /** Submits a sync that must complete before the log is written to again. */
   step(submit: () => void): void {
-    this.stepsUnderWay++;
+    this.stepsInFlight++;
     submit();
   }
 
   /**
-   * What is at or below this index is in a snapshot: files that only hold such entries may be purged. The file that contains
-   * the index is kept, for the log is opened there. Releasing an index below an earlier one changes nothing.
+   * Reports that a snapshot covers the log up to `index`, so earlier files may be purged. The file that
+   * contains the index is kept, because recovery starts there. A lower index than before is ignored.
    */
   release(index: number): void {
     const reached = this.segments.findIndex(({ firstIndex }) => firstIndex >= index);
@@ -236,8 +236,8 @@ export class Wal {
   }
 
   /**
-   * Removes released files, oldest first, until `keepFiles` are left. Returns how many. Nothing waits for the removals to be
-   * durable: a file that a crash brings back is not read, and is purged again.
+   * Removes released files, oldest first, until `keepFiles` remain. Returns the number removed. The removals
+   * need not be durable: a file restored by a crash is ignored and purged again.
    */
   purge(keepFiles = walFilesKept): number {
     const count = Math.max(0, Math.min(this.keptFrom, this.segments.length - keepFiles));
@@ -248,7 +248,7 @@ export class Wal {
     return count;
   }
 
-  private goOn(): void {
+  private resume(): void {
     const waiting = this.waitingSyncs;
     this.waitingSyncs = [];
     this.flush();
@@ -257,7 +257,7 @@ export class Wal {
 
   private flush(): void {
     if (!this.ready || this.writer.length === 0) return;
-    // Where writes are large, zeros would only double them.
+    // Preallocate only for small writes. For large ones it would just double the bytes written.
     const isSmall = 4 * this.writer.length < this.preallocationBytes;
     this.flushTo(this.tailPath);
     if (this.offset >= this.segmentBytes) this.cut();
@@ -265,8 +265,11 @@ export class Wal {
   }
 
   /**
-   * Not beyond the segment's size: a finished file ends with its last record. And to the end of a sector: a crash may bring this size back under a
-   * record that went beyond it, and a record that is cut anywhere else is damage (tail.ts).
+   * Writes zeros ahead of the log's end, with two constraints:
+   *
+   * - They stop at the segment size, because a finished file must end with its last record.
+   * - They end on a sector boundary. A crash may revert the file to this size in the middle of a record, and
+   *   tail.ts treats a record that is cut anywhere else as corrupt.
    */
   private preallocate(): void {
     const wanted = Math.min(this.offset + this.preallocationBytes, this.segmentBytes);
@@ -282,8 +285,8 @@ export class Wal {
   }
 
   /**
-   * Ends the last file and begins the next: under another name until both are durable, because only the last file may have a
-   * torn tail.
+   * Rotates to the next segment. It has a temporary name until both files are durable, because only the last
+   * file may have a torn tail.
    */
   private cut(): void {
     const { disk } = this;
@@ -297,30 +300,30 @@ export class Wal {
     if (!isEmptyHardState(this.hardState)) {
       this.append(RecordType.state, this.codec.write, this.hardState);
     }
-    const making = `${this.tailPath}.tmp`;
-    this.flushTo(making);
+    const tempPath = `${this.tailPath}.tmp`;
+    this.flushTo(tempPath);
     this.step(() => disk.sync(finished, this.stepToken));
-    this.step(() => disk.sync(making, this.stepToken));
-    this.naming = { from: making, to: this.tailPath, parent: this.directory };
+    this.step(() => disk.sync(tempPath, this.stepToken));
+    this.pendingRename = { from: tempPath, to: this.tailPath, parent: this.directory };
   }
 }
 
 const body = new ProtobufWriter();
 
-interface Naming {
+interface PendingRename {
   readonly from: string;
   readonly to: string;
-  /** Directory that holds the name. */
+  /** The directory to sync after the rename. */
   readonly parent: string;
 }
 
-/** Whether an answer that rests on these must wait for a sync: not if only the commit index moved (etcd: raft.MustSync). */
+/** Whether responses must wait for a sync. False if only the commit index changed (etcd: raft.MustSync). */
 export function mustSync(next: HardState | null, previous: HardState, entryCount: number): boolean {
   if (entryCount > 0) return true;
   return next !== null && (next.term !== previous.term || next.vote !== previous.vote);
 }
 
-/** The directory holds a log (which may be damaged), so it must be recovered, not created. */
+/** Whether the directory holds a WAL, possibly a corrupt one. It must then be opened rather than created. */
 export function walExists(disk: Disk, directory: string): boolean {
   return disk.list(directory).some((name) => name.endsWith('.wal'));
 }

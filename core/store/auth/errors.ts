@@ -1,6 +1,6 @@
 /**
- * Why auth refuses a request: etcd's texts and gRPC codes. `core/api/errors.ts` has them among all of a member's errors. No request that
- * got one of these has changed anything.
+ * Auth errors, with etcd's messages and gRPC codes. `core/api/errors.ts` includes them in the member's
+ * errors. A request that fails with one of these has changed nothing.
  */
 interface AuthErrorSpec {
   /** gRPC status code. */
@@ -9,7 +9,7 @@ interface AuthErrorSpec {
   readonly outcome: 'not-applied';
 }
 
-/** gRPC status codes by name, as far as auth uses them. */
+/** The gRPC status codes that auth uses. */
 const codes = {
   UNKNOWN: 2,
   INVALID_ARGUMENT: 3,
@@ -25,7 +25,7 @@ function refused<Code extends keyof typeof codes>(
   return { code: codes[code], message: `etcdserver: ${text}`, outcome: 'not-applied' };
 }
 
-/** For these etcd has neither a code nor its usual prefix. */
+/** An error for which etcd has no gRPC code and no `etcdserver:` prefix. */
 function uncoded(text: string): {
   readonly code: 2;
   readonly message: string;
@@ -35,7 +35,7 @@ function uncoded(text: string): {
 }
 
 export const authErrors = {
-  // Turning it on.
+  // Enabling auth.
   rootUserNotExist: refused('FAILED_PRECONDITION', 'root user does not exist'),
   rootRoleNotExist: refused('FAILED_PRECONDITION', 'root user does not have root role'),
   authNotEnabled: refused('FAILED_PRECONDITION', 'authentication is not enabled'),
@@ -49,11 +49,11 @@ export const authErrors = {
   roleEmpty: refused('INVALID_ARGUMENT', 'role name is empty'),
   roleNotGranted: refused('FAILED_PRECONDITION', 'role is not granted to the user'),
   permissionNotGranted: refused('FAILED_PRECONDITION', 'permission is not granted to the role'),
-  /** Since 3.5; applying such a request ends every 3.4 member. */
+  /** Added in etcd 3.5. Applying such a request crashes every 3.4 member. */
   permissionNotGiven: refused('INVALID_ARGUMENT', 'permission not given'),
   invalidAuthManagement: refused('INVALID_ARGUMENT', 'invalid auth management'),
 
-  // Who the client is, and what it may do.
+  // Authentication and authorization.
   authFailed: refused('INVALID_ARGUMENT', 'authentication failed, invalid user ID or password'),
   noPasswordUser: uncoded('authentication failed, password was given for no password user'),
   tokenVerifyOnly: uncoded('token signing attempted with verify-only key'),
@@ -64,12 +64,12 @@ export const authErrors = {
 
 export type AuthErrorName = keyof typeof authErrors;
 
-/** A value, or why there is none. */
-export type AuthAnswer<Value> =
+/** A value or an auth error. */
+export type AuthResult<Value> =
   | { readonly kind: 'ok'; readonly value: Value }
   | { readonly kind: 'refused'; readonly error: AuthErrorName };
 
-export function answered<Value>(value: Value): AuthAnswer<Value> {
+export function authOk<Value>(value: Value): AuthResult<Value> {
   return { kind: 'ok', value };
 }
 

@@ -1,6 +1,6 @@
 /**
- * What each change of users and roles comes to: a change of the records, nothing, or an error. Each decides from the stored state alone, so
- * that every member that applies the request decides alike.
+ * Decides the effect of each user and role operation: a change to the records, a no-op or an error. Each
+ * decision depends only on the stored state, so all members reach the same one.
  */
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
 import type { AuthErrorName } from './errors.ts';
@@ -14,7 +14,7 @@ import {
   type User,
 } from './records.ts';
 
-/** A change, nothing (it is so already), or an error. */
+/** A change, a no-op or an error. */
 export type Decision =
   | { readonly kind: 'change'; readonly change: AuthChange }
   | { readonly kind: 'unchanged' }
@@ -30,13 +30,13 @@ function refuse(error: AuthErrorName): Decision {
   return { kind: 'refused', error };
 }
 
-// --- users, and auth as a whole
+// --- enabling auth, and users
 
 export interface UserAdd {
   readonly name: ByteString;
-  /** Made by the PasswordHasher before the request is proposed, because hashes are salted. */
+  /** Computed by the PasswordHasher before the request is proposed, because the salt is random. */
   readonly hashedPassword: ByteString;
-  /** True: the user has no password, whatever is given. */
+  /** If true, the user has no password and `hashedPassword` is ignored. */
   readonly no_password: boolean;
 }
 
@@ -61,7 +61,7 @@ export function addUser(state: AuthState, request: UserAdd): Decision {
 }
 
 export function deleteUser(state: AuthState, name: ByteString): Decision {
-  // Nobody could manage auth without it.
+  // Managing auth requires the root user.
   if (state.enabled && name === rootName) return refuse('invalidAuthManagement');
   if (state.users.get(name) === undefined) return refuse('userNotFound');
   return changeTo({ users: [[name, null]], signsOut: name });
@@ -77,7 +77,7 @@ export function changePassword(state: AuthState, name: ByteString, hashedPasswor
 export function grantRole(state: AuthState, name: ByteString, role: ByteString): Decision {
   const user = state.users.get(name);
   if (user === undefined) return refuse('userNotFound');
-  // The root role needs no record: what it allows is fixed.
+  // The root role needs no record, because its permissions are fixed.
   if (role !== rootName && state.roles.get(role) === undefined) return refuse('roleNotFound');
   if (user.roles.includes(role)) return unchanged;
   const roles = [...user.roles, role].sort(compareStrings);
@@ -104,7 +104,7 @@ export function addRole(state: AuthState, name: ByteString): Decision {
   return changeTo({ roles: [[name, { name, keyPermission: [] }]] });
 }
 
-/** Deletes a role and takes it from its users. */
+/** Deletes a role and revokes it from all users. */
 export function deleteRole(state: AuthState, name: ByteString): Decision {
   if (state.enabled && name === rootName) return refuse('invalidAuthManagement');
   if (state.roles.get(name) === undefined) return refuse('roleNotFound');
@@ -116,7 +116,7 @@ export function deleteRole(state: AuthState, name: ByteString): Decision {
   return changeTo({ roles: [[name, null]], users });
 }
 
-/** Adds a permission, or gives the one on the same keys its type. A role has one type for one (key, end). */
+/** Adds a permission, or replaces the role's existing permission for the same (key, range_end). */
 export function grantPermission(state: AuthState, name: ByteString, permission: Permission | null): Decision {
   if (permission === null) return refuse('permissionNotGiven');
   const role = state.roles.get(name);

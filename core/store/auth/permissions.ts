@@ -1,16 +1,17 @@
 /**
- * Who may read and write which keys.
+ * Read and write permissions on keys.
  *
- * A permission covers one key or a range; a user has those of all its roles together. They are joined to as few ranges as possible, and a
- * request is allowed if one of these holds all that it asks for. A user who may read [a, c), the key c and [d, f) may read:
+ * A permission covers one key or a range. A user has the permissions of all its roles, merged into as few
+ * ranges as possible. A request is allowed if one merged range contains it. For a user who may read [a, c),
+ * the key c and [d, f):
  *
- *     [a, c) and c       = [a, c\0)      they touch: c is the range from c up to the next possible key, c and a zero byte
- *     [d, f)                             apart, since keys such as "ca" lie between
+ *     [a, c) and c       = [a, c\0)      adjacent: the key c is the range [c, c\0)
+ *     [d, f)                             separate, because keys such as "ca" lie in between
  *
  *     get [a, c)         allowed
  *     get [b, c\0)       allowed, although no single permission covers it
- *     get [b, e)         refused: nobody granted "ca"
- *     get a, end "\0"    refused: that is every key from a on
+ *     get [b, e)         denied: no permission covers "ca"
+ *     get a, end "\0"    denied: this means every key >= a
  */
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import { endsBefore, type KeyRange, keyRange } from '../mvcc/revision.ts';
@@ -18,12 +19,15 @@ import type { AuthErrorName } from './errors.ts';
 import { type AuthState, isRoot, type Permission, type Role, type User } from './records.ts';
 import type { AuthInfo } from './tokens.ts';
 
-/** Every user's access: needed by every request, and worked out with the first after a change, since there may be many users and changes. */
+/**
+ * Caches each user's merged permissions. An entry is computed on the user's first request after a change,
+ * because there may be many users and many changes.
+ */
 export class PermissionCache {
   private state: AuthState | null = null;
   private readonly accesses = new Map<ByteString, Access>();
 
-  /** Must be called after every change, and when a state was loaded (etcd issue 14571). */
+  /** Must be called after every change and after loading a state (etcd issue 14571). */
   reset(state: AuthState): void {
     this.state = state;
     this.accesses.clear();
@@ -38,7 +42,10 @@ export class PermissionCache {
     return access;
   }
 
-  /** Why the user may not do this to the keys, or null. The state is the one of the last `reset`. */
+  /**
+   * Returns the auth error, or null if the user may access the keys. `state` must be the one passed to
+   * `reset`.
+   */
   check(
     state: AuthState,
     info: AuthInfo | null,
@@ -48,7 +55,7 @@ export class PermissionCache {
   ): AuthErrorName | null {
     if (!state.enabled) return null;
     if (info === null || info.revision === 0) return 'userEmpty';
-    // What was admitted under an older state must not be done under this one: a permission may be gone.
+    // Reject requests admitted at an older auth revision, because a permission may have been revoked since.
     if (info.revision < state.revision) return 'authOldRevision';
     const user = state.users.get(info.username);
     if (user === undefined) return 'permissionDenied';
@@ -60,8 +67,7 @@ export class PermissionCache {
 }
 
 /**
- * Why the user may not manage auth, members and the like, or null. The token's revision does not matter: whoever has the root
- * role now may, as in etcd.
+ * Returns the auth error, or null if the user has the root role. As in etcd, the token's revision is ignored.
  */
 export function checkAdmin(state: AuthState, info: AuthInfo | null): AuthErrorName | null {
   if (!state.enabled) return null;
@@ -70,12 +76,12 @@ export function checkAdmin(state: AuthState, info: AuthInfo | null): AuthErrorNa
   return user !== undefined && isRoot(user) ? null : 'permissionDenied';
 }
 
-/** Why the request may not come from nobody in particular, or null. */
+/** Returns `userEmpty` for an unauthenticated request while auth is enabled, otherwise null. */
 export function checkUser(state: AuthState, info: AuthInfo | null): AuthErrorName | null {
   return state.enabled && (info === null || info.username.length === 0) ? 'userEmpty' : null;
 }
 
-/** What a user may do, all roles together. */
+/** A user's permissions, merged over all its roles. */
 interface Access {
   readonly read: IntervalUnion;
   readonly write: IntervalUnion;
@@ -84,14 +90,18 @@ interface Access {
 type AccessMode = keyof Access;
 
 /**
- * The keys that a request or a permission means. The end "\0" is "no end" and must arrive here as it was sent: taken for no
- * `range_end` before, a watch on every key from "a" on would be checked as one on "a" alone (etcd, GHSA-xg4h-6gfc-h4m8).
+ * The key interval of a request or permission. A `rangeEnd` of "\0" means unbounded and must be passed
+ * unchanged. If the caller dropped it, a watch on all keys >= "a" would be checked as a watch on "a" alone
+ * (etcd, GHSA-xg4h-6gfc-h4m8).
  */
 export function requestedInterval(key: ByteString, rangeEnd: ByteString | undefined): Interval {
   return intervalOf(keyRange(key, rangeEnd));
 }
 
-/** One on no key, the empty key or with an end at or before the key, is refused before it is proposed. What is in the log is done. */
+/**
+ * False for an empty key or an empty range. Checked before proposing; committed entries are applied
+ * regardless.
+ */
 export function isValidPermission({ key, range_end }: Permission): boolean {
   return key.length > 0 && !isEmptyInterval(requestedInterval(key, range_end));
 }
@@ -100,9 +110,9 @@ export function accessOf(user: User, roleOf: (name: ByteString) => Role | undefi
   const read: Interval[] = [];
   const write: Interval[] = [];
   for (const name of user.roles) {
-    // The root role need not exist; any other is taken from its users when it is deleted.
+    // Only the root role can be missing. Other roles are revoked from their users on deletion.
     for (const permission of roleOf(name)?.keyPermission ?? []) {
-      // An etcd without the check may have stored such ones.
+      // An etcd version without this validation may have stored invalid permissions.
       if (!isValidPermission(permission)) continue;
       const interval = requestedInterval(permission.key, permission.range_end);
       const { permType } = permission;
@@ -119,25 +129,24 @@ export interface Interval {
   readonly high: ByteString | null;
 }
 
-/** A single key is the interval up to its successor in byte order: the key with a zero byte after it. */
+/** A single key becomes the interval up to its successor, which is the key followed by a zero byte. */
 function intervalOf(range: KeyRange): Interval {
   if (range.kind === 'span') return range;
   return { low: range.key, high: `${range.key}\0` as ByteString };
 }
 
-/** Holds no key. */
 function isEmptyInterval({ low, high }: Interval): boolean {
   return high !== null && high <= low;
 }
 
 /**
- * The keys of several intervals together, kept as ascending intervals with gaps between them. What touches is one interval, so
- * that a range is covered exactly if one of them holds it whole.
+ * A union of intervals, stored sorted and disjoint. Adjacent intervals are merged, so a range is covered if
+ * and only if one stored interval contains it.
  */
 export class IntervalUnion {
   private readonly parts: readonly Interval[];
 
-  /** Intervals without keys count for nothing. */
+  /** Empty intervals have no effect. */
   constructor(intervals: readonly Interval[]) {
     const ascending = intervals.toSorted((a, b) => compareStrings(a.low, b.low));
     const parts: Interval[] = [];
@@ -150,8 +159,8 @@ export class IntervalUnion {
   }
 
   /**
-   * Whether every key of the interval is in the union. One without keys (its end lies at or before its start) is where it starts;
-   * etcd's answer about such a range depends on the shape of its tree.
+   * Whether the union contains every key of the interval. For an empty interval (high <= low) only `low` is
+   * checked; etcd's result for one depends on the shape of its interval tree.
    */
   contains({ low, high }: Interval): boolean {
     const part = this.partFrom(low);

@@ -1,6 +1,6 @@
 /**
- * Users and roles as they are stored: authpb's records in the buckets authUsers and authRoles, byte for byte as etcd 3.4 writes them, and
- * in `auth` whether any of it counts and how often it was changed (the auth revision).
+ * The stored form of auth data, byte-compatible with etcd 3.4. The buckets authUsers and authRoles hold
+ * authpb records. The bucket `auth` holds the enabled flag and the auth revision, which counts changes.
  */
 import {
   bigEndian64,
@@ -11,15 +11,17 @@ import {
 } from '../../base/bytes.ts';
 import { enumNumber, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
-import type { BatchTx, Reading } from '../../storage/backend/backend.ts';
+import type { BatchTx, BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
-/** In the order of their numbers on the wire. */
+/** In the order of their wire enum values. */
 export const permissionTypes = ['READ', 'WRITE', 'READWRITE'] as const;
-/** A number that has no name here permits nothing, but is kept. */
+/** An unknown enum value is preserved as a number and grants nothing. */
 export type PermissionType = (typeof permissionTypes)[number] | number;
 
-/** What a role allows on one key (`range_end` empty), on [key, range_end), or from a key on (`range_end` "\0"). */
+/**
+ * A permission on one key (empty `range_end`), on [key, range_end), or on all keys >= key (`range_end` "\0").
+ */
 export interface Permission {
   readonly permType: PermissionType;
   readonly key: ByteString;
@@ -28,28 +30,28 @@ export interface Permission {
 
 export interface Role {
   readonly name: ByteString;
-  /** Ascending by key; those of one key in the order in which they were granted. */
+  /** Sorted by key. Permissions with the same key are in grant order. */
   readonly keyPermission: readonly Permission[];
 }
 
 export interface User {
   readonly name: ByteString;
-  /** A hash that the PasswordHasher made; empty if the user has no password. */
+  /** The hash from the PasswordHasher, or empty if the user has no password. */
   readonly password: ByteString;
-  /** Ascending, each once. */
+  /** Sorted, without duplicates. */
   readonly roles: readonly ByteString[];
-  /** Null: written by an etcd before 3.4. */
+  /** Null in records written by etcd before 3.4. */
   readonly options: { readonly no_password: boolean } | null;
 }
 
-/** The user that must exist before auth is enabled, and the role that may do everything. */
+/** Name of the user that must exist before auth is enabled, and of the role that has all permissions. */
 export const rootName = 'root' as ByteString;
 
 export function isRoot(user: User): boolean {
   return user.roles.includes(rootName);
 }
 
-/** Whether the user can't sign in by password, only by a certificate. */
+/** Whether the user has no password and can authenticate only by certificate. */
 export function hasNoPassword(user: User): boolean {
   return user.options !== null && user.options.no_password;
 }
@@ -59,14 +61,14 @@ export function encodeUser(user: User): Uint8Array {
   writer.byteStringNonEmpty(1, user.name);
   writer.byteStringNonEmpty(2, user.password);
   for (const role of user.roles) writer.byteString(3, role);
-  // Present even if nothing in it is set.
+  // Written even if all its fields are zero.
   if (user.options !== null) {
     writer.message(4, user.options, (inner, options) => inner.boolTrue(1, options.no_password));
   }
   return writer.finish();
 }
 
-/** Throws ProtobufError on bytes that are no user. */
+/** Throws ProtobufError on invalid input. */
 export function decodeUser(bytes: Uint8Array): User {
   const reader = new ProtobufReader(bytes);
   let name = emptyByteString;
@@ -92,14 +94,14 @@ function decodeNoPassword(reader: ProtobufReader): boolean {
   return noPassword;
 }
 
-/** authpb.Permission as a message of its own; requests carry it, too. */
+/** Encodes the fields of an authpb.Permission. */
 function encodePermission(writer: ProtobufWriter, permission: Permission): void {
   writer.varintNonZero(1, enumNumber(permissionTypes, permission.permType));
   writer.byteStringNonEmpty(2, permission.key);
   writer.byteStringNonEmpty(3, permission.range_end);
 }
 
-/** Throws ProtobufError on bytes that are no permission. */
+/** Throws ProtobufError on invalid input. */
 function decodePermission(reader: ProtobufReader): Permission {
   let permType: PermissionType = 'READ';
   let key = emptyByteString;
@@ -120,7 +122,7 @@ export function encodeRole(role: Role): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError on bytes that are no role. */
+/** Throws ProtobufError on invalid input. */
 export function decodeRole(bytes: Uint8Array): Role {
   const reader = new ProtobufReader(bytes);
   let name = emptyByteString;
@@ -136,7 +138,7 @@ export function decodeRole(bytes: Uint8Array): Role {
 const enabledKey = fromText('authEnabled');
 const revisionKey = fromText('authRevision');
 
-/** A store that was never changed has this revision. 0 is free to mean that nobody signed in. */
+/** The auth revision of a new store. 0 is reserved for unauthenticated requests. */
 const firstAuthRevision = 1;
 
 /** What the buckets auth, authUsers and authRoles hold. */
@@ -147,18 +149,18 @@ export interface AuthState {
   readonly roles: SortedMap<ByteString, Role>;
 }
 
-/** One operation's effect. A record of null is deleted. */
+/** The effect of one operation. A null user or role is deleted. */
 export interface AuthChange {
   readonly enabled?: boolean;
-  /** False for what leaves the revision alone. */
+  /** Whether the change increments the auth revision. */
   readonly revises: boolean;
   readonly users?: readonly (readonly [name: ByteString, user: User | null])[];
   readonly roles?: readonly (readonly [name: ByteString, role: Role | null])[];
-  /** The user whose tokens end. */
+  /** The user whose tokens are invalidated. */
   readonly signsOut?: ByteString;
 }
 
-/** Makes the buckets, and the first revision unless there is one. */
+/** Creates the buckets and the initial revision if they are missing. */
 export function createAuthBuckets(tx: BatchTx): void {
   tx.createBucket(Buckets.auth);
   tx.createBucket(Buckets.authUsers);
@@ -166,8 +168,8 @@ export function createAuthBuckets(tx: BatchTx): void {
   if (readRevision(tx) === 0) tx.put(Buckets.auth, revisionKey, bigEndian64(firstAuthRevision));
 }
 
-/** Throws ProtobufError on records that etcd didn't write. */
-export function readAuthState(reading: Reading): AuthState {
+/** Throws ProtobufError on corrupt records. */
+export function readAuthState(reading: BackendReader): AuthState {
   const enabled = reading.get(Buckets.auth, enabledKey);
   const users = new SortedMap<ByteString, User>();
   const roles = new SortedMap<ByteString, Role>();
@@ -187,7 +189,7 @@ export function readAuthState(reading: Reading): AuthState {
   };
 }
 
-/** Writes a change to the buckets and to the state; returns the state after it. */
+/** Writes a change to the buckets and to the in-memory maps. Returns the new state. */
 export function applyAuthChange(tx: BatchTx, state: AuthState, change: AuthChange): AuthState {
   for (const [name, user] of change.users ?? []) {
     if (user === null) {
@@ -224,6 +226,6 @@ export function namesOf<Value>(map: SortedMap<ByteString, Value>): ByteString[] 
   return names;
 }
 
-function readRevision(reading: Reading): number {
+function readRevision(reading: BackendReader): number {
   return fromBigEndian64(reading.get(Buckets.auth, revisionKey));
 }

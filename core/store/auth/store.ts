@@ -1,19 +1,19 @@
 /**
- * One member's auth store: users, roles and whether any of it counts are in the database, tokens in memory.
+ * A member's auth store. Users, roles and the enabled flag are in the backend; tokens are in memory.
  *
- * Changes are made when the log is applied, so that every member has the same at each entry. A request is checked then as well, not when it
- * comes in, since a permission may be taken away in between:
+ * Changes happen when log entries are applied, so all members agree at each index. Requests are checked at
+ * apply time too, because a permission may be revoked after a request is admitted:
  *
- *     auth revision 5   a member admits a put of alice's and proposes it, as of revision 5
- *     auth revision 6   the entry before it takes a role from her
- *     apply             5 is older than 6: the put is refused everywhere, and alice's client asks again
+ *     auth revision 5   a member admits alice's put and proposes it with revision 5
+ *     auth revision 6   an earlier entry revokes one of her roles
+ *     apply             5 < 6, so every member rejects the put and alice's client retries
  *
- * Changes and checks answer with the error's name, or null.
+ * Mutations and checks return the error's name, or null on success.
  */
 import { type ByteString, emptyByteString } from '../../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
 import type { Backend } from '../../storage/backend/backend.ts';
-import { answered, type AuthAnswer, type AuthErrorName, refusedWith } from './errors.ts';
+import { authOk, type AuthResult, type AuthErrorName, refusedWith } from './errors.ts';
 import * as operations from './operations.ts';
 import { checkAdmin, checkUser, PermissionCache } from './permissions.ts';
 import {
@@ -39,8 +39,8 @@ interface AuthStatus {
   readonly authRevision: number;
 }
 
-/** The answer while auth is off: requests belong to no user. */
-const nobody: AuthAnswer<null> = answered(null);
+/** The result for a request that has no user, for example while auth is disabled. */
+const noUser: AuthResult<null> = authOk(null);
 
 export class AuthStore {
   private backend: Backend;
@@ -56,24 +56,24 @@ export class AuthStore {
     this.hasher = options.hasher;
     this.bugs = options.bugs ?? noBugs;
     this.state = this.load();
-    // Without it an enabled store knows no token.
+    // Otherwise a store that restarts with auth enabled would reject every token.
     if (this.state.enabled) this.tokens.enable();
   }
 
-  /** At start, before entries are applied. Makes what is missing of the buckets. Throws ProtobufError on damaged records. */
+  /** Opens the store at startup, creating missing buckets. Throws ProtobufError on corrupt records. */
   static open(backend: Backend, options: AuthOptions): AuthStore {
     return new AuthStore(backend, options);
   }
 
   /**
-   * Goes on with the backend that a snapshot brought. Tokens end: whose password changed in the entries that were skipped is not
-   * known. Throws ProtobufError on damaged records.
+   * Switches to the backend of an installed snapshot. Invalidates all simple tokens, because the skipped
+   * entries may have changed passwords. Throws ProtobufError on corrupt records.
    */
   recover(backend: Backend): void {
     this.backend = backend;
     this.tokens.disable();
     this.state = this.load();
-    // Without it the leader can't sign the revocation of leases (etcd issue 13172).
+    // Otherwise the leader cannot act as root to revoke expired leases (etcd issue 13172).
     if (this.state.enabled && !this.bugs.has('tokens-off-after-snapshot')) this.tokens.enable();
   }
 
@@ -87,63 +87,67 @@ export class AuthStore {
     return state;
   }
 
-  // --- changes, at apply
+  // --- mutations, called at apply time
 
-  /** Refused unless the user root has the role root. */
+  /** Fails unless the user root exists and has the role root. */
   enable(): AuthErrorName | null {
-    return this.carryOut(operations.enable(this.state));
+    return this.applyDecision(operations.enable(this.state));
   }
 
-  /** Ends all tokens. */
+  /** Also invalidates all tokens. */
   disable(): AuthErrorName | null {
-    return this.carryOut(operations.disable(this.state));
+    return this.applyDecision(operations.disable(this.state));
   }
 
   userAdd(request: operations.UserAdd): AuthErrorName | null {
-    return this.carryOut(operations.addUser(this.state, request));
+    return this.applyDecision(operations.addUser(this.state, request));
   }
 
-  /** Ends the user's tokens. */
+  /** Also invalidates the user's tokens. */
   userDelete(name: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.deleteUser(this.state, name));
-  }
-
-  /** Ends the user's tokens. `hashedPassword` as in UserAdd; a user without a password stays so. */
-  userChangePassword(name: ByteString, hashedPassword: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.changePassword(this.state, name, hashedPassword));
-  }
-
-  userGrantRole(name: ByteString, role: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.grantRole(this.state, name, role));
-  }
-
-  userRevokeRole(name: ByteString, role: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.revokeRole(this.state, name, role));
-  }
-
-  roleAdd(name: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.addRole(this.state, name));
-  }
-
-  /** Takes the role from its users, too. */
-  roleDelete(name: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.deleteRole(this.state, name));
-  }
-
-  /** `permission` null: the request held none. */
-  roleGrantPermission(name: ByteString, permission: Permission | null): AuthErrorName | null {
-    return this.carryOut(operations.grantPermission(this.state, name, permission));
-  }
-
-  roleRevokePermission(name: ByteString, key: ByteString, rangeEnd: ByteString): AuthErrorName | null {
-    return this.carryOut(operations.revokePermission(this.state, name, key, rangeEnd));
+    return this.applyDecision(operations.deleteUser(this.state, name));
   }
 
   /**
-   * The one place where auth is changed. The lock is the one for apply: the position in the log must be saved with the change, or
-   * a restart would make it again and this member's revision would run ahead of the others' (etcd issue 11651).
+   * Also invalidates the user's tokens. See `UserAdd` for `hashedPassword`. A no-password user stays without
+   * one.
    */
-  private carryOut(decision: operations.Decision): AuthErrorName | null {
+  userChangePassword(name: ByteString, hashedPassword: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.changePassword(this.state, name, hashedPassword));
+  }
+
+  userGrantRole(name: ByteString, role: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.grantRole(this.state, name, role));
+  }
+
+  userRevokeRole(name: ByteString, role: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.revokeRole(this.state, name, role));
+  }
+
+  roleAdd(name: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.addRole(this.state, name));
+  }
+
+  /** Also revokes the role from its users. */
+  roleDelete(name: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.deleteRole(this.state, name));
+  }
+
+  /** `permission` is null if the request did not include one. */
+  roleGrantPermission(name: ByteString, permission: Permission | null): AuthErrorName | null {
+    return this.applyDecision(operations.grantPermission(this.state, name, permission));
+  }
+
+  roleRevokePermission(name: ByteString, key: ByteString, rangeEnd: ByteString): AuthErrorName | null {
+    return this.applyDecision(operations.revokePermission(this.state, name, key, rangeEnd));
+  }
+
+  /**
+   * All mutations go through here. `lockForApply` saves the consistent index with the change. Without that, a
+   * restart would replay the change and this member's auth revision would get ahead of the others' (etcd
+   * issue 11651).
+   */
+  private applyDecision(decision: operations.Decision): AuthErrorName | null {
     if (decision.kind === 'refused') return decision.error;
     if (decision.kind === 'unchanged') return null;
     const { change } = decision;
@@ -157,18 +161,18 @@ export class AuthStore {
     return null;
   }
 
-  // --- what is there
+  // --- queries
 
   get enabled(): boolean {
     return this.state.enabled;
   }
 
-  /** 1 at first; grows with every change but `enable`. */
+  /** Starts at 1. Every change except `enable` increments it. */
   get revision(): number {
     return this.state.revision;
   }
 
-  /** All that is stored, as it is in memory. Nobody may change it. */
+  /** The in-memory copy of the stored state. Callers must not modify it. */
   get records(): AuthState {
     return this.state;
   }
@@ -178,30 +182,36 @@ export class AuthStore {
   }
 
   /** The user's roles, ascending. */
-  userGet(name: ByteString): AuthAnswer<readonly ByteString[]> {
+  userGet(name: ByteString): AuthResult<readonly ByteString[]> {
     const user = this.state.users.get(name);
-    return user === undefined ? refusedWith('userNotFound') : answered(user.roles);
+    return user === undefined ? refusedWith('userNotFound') : authOk(user.roles);
   }
 
-  /** Names, ascending. */
+  /** User names, sorted. */
   userList(): readonly ByteString[] {
     return namesOf(this.state.users);
   }
 
-  /** The role's permissions, ascending by key. The role root has what it was granted, which is not why it may do everything. */
-  roleGet(name: ByteString): AuthAnswer<readonly Permission[]> {
+  /**
+   * The role's permissions, sorted by key. For root this lists only explicit grants, although root may do
+   * anything.
+   */
+  roleGet(name: ByteString): AuthResult<readonly Permission[]> {
     const role = this.state.roles.get(name);
-    return role === undefined ? refusedWith('roleNotFound') : answered(role.keyPermission);
+    return role === undefined ? refusedWith('roleNotFound') : authOk(role.keyPermission);
   }
 
-  /** Names, ascending; as in etcd, without those that begin with the byte 0xff, though there may be some. */
+  /** Role names, sorted. As in etcd, names that start with the byte 0xff are omitted. */
   roleList(): readonly ByteString[] {
     return namesOf(this.state.roles).filter((name) => name < '\xff');
   }
 
-  // --- who may do what; at apply, for reads of one member at the moment of reading
+  // --- permission checks, made at apply time or when a local read is served
 
-  /** Reading keys: ranges, watches, compares, previous values. `rangeEnd` as it came with the request. */
+  /**
+   * Checks read permission, for ranges, watches, compares and `prev_kv`. Pass `rangeEnd` as the client sent
+   * it.
+   */
   checkRange(info: AuthInfo | null, key: ByteString, rangeEnd?: ByteString): AuthErrorName | null {
     return this.permissions.check(this.state, info, 'read', key, rangeEnd);
   }
@@ -214,28 +224,31 @@ export class AuthStore {
     return this.permissions.check(this.state, info, 'write', key, rangeEnd);
   }
 
-  /** Managing auth (but `checkUserGet`, `checkRoleGet`), members, alarms and the like. */
+  /** Requires the root role, which is needed to manage auth, members and alarms. */
   checkAdmin(info: AuthInfo | null): AuthErrorName | null {
     return checkAdmin(this.state, info);
   }
 
-  /** To be signed in is enough. */
+  /** Requires any authenticated user. */
   checkUser(info: AuthInfo | null): AuthErrorName | null {
     return checkUser(this.state, info);
   }
 
-  /** Users may look at themselves. A request without a user counts as one of the user with the empty name, as in etcd. */
+  /**
+   * A user may read its own record. As in etcd, an unauthenticated request counts as the user with the empty
+   * name.
+   */
   checkUserGet(info: AuthInfo | null, name: ByteString): AuthErrorName | null {
     return (info?.username ?? emptyByteString) === name ? null : this.checkAdmin(info);
   }
 
-  /** Users may look at the roles they have. */
+  /** A user may read the roles that it has. */
   checkRoleGet(info: AuthInfo | null, role: ByteString): AuthErrorName | null {
     const user = info === null ? undefined : this.state.users.get(info.username);
     return user?.roles.includes(role) === true ? null : this.checkAdmin(info);
   }
 
-  // --- signing in
+  // --- authentication
 
   /** Hashes a password for `userAdd` and `userChangePassword`, before the request is proposed. */
   hashPassword(password: ByteString): ByteString {
@@ -243,31 +256,34 @@ export class AuthStore {
   }
 
   /**
-   * First step of Authenticate, outside of the log because hashing is slow, after a linearizable read's wait. Gives the auth
-   * revision: if it is another one once `authenticate` was applied, the password may have changed in between, so start again.
+   * First step of Authenticate. It runs after a read index, outside the log because hashing is slow. Returns
+   * the auth revision. If the revision differs once `authenticate` is applied, the password may have changed
+   * and the caller must start over.
    */
-  checkPassword(name: ByteString, password: ByteString): AuthAnswer<number> {
+  checkPassword(name: ByteString, password: ByteString): AuthResult<number> {
     if (!this.state.enabled) return refusedWith('authNotEnabled');
     const user = this.state.users.get(name);
     if (user === undefined) return refusedWith('authFailed');
     if (hasNoPassword(user)) return refusedWith('noPasswordUser');
     return this.hasher.matches(user.password, password)
-      ? answered(this.state.revision)
+      ? authOk(this.state.revision)
       : refusedWith('authFailed');
   }
 
-  /** The letters that an Authenticate request is proposed with. */
+  /** Returns the random token prefix to propose with an Authenticate request. */
   newSimpleToken(): ByteString {
     return this.tokens.newSimpleToken();
   }
 
-  /** Second step, at apply of the entry with this raft index: the token. */
+  /**
+   * Second step of Authenticate, called when the entry at Raft index `index` is applied. Returns the token.
+   */
   authenticate(
     name: ByteString,
     simpleToken: ByteString,
     index: number,
     nowNs: number,
-  ): AuthAnswer<ByteString> {
+  ): AuthResult<ByteString> {
     const { enabled, revision } = this.state;
     if (!enabled) return refusedWith('authNotEnabled');
     const user = this.state.users.get(name);
@@ -275,25 +291,28 @@ export class AuthStore {
     return this.tokens.assign({ username: name, revision, index, simpleToken, nowNs });
   }
 
-  /** The log index that must be applied before `authInfo` can know this token; 0: it needs none. */
+  /** The log index that must be applied before `authInfo` can recognize this token, or 0 if none. */
   awaitedIndex(token: ByteString): number {
     return this.tokens.awaitedIndex(token) ?? 0;
   }
 
   /**
-   * At admission: whose token this is, with the revision that apply will compare. Null while auth is off, and for a request without a
-   * token, which the check at apply refuses if it must.
+   * Resolves a token at admission to its user and the auth revision to check at apply time. The value is null
+   * if auth is disabled or there is no token; the permission check rejects the latter if necessary.
    */
-  authInfo(token: ByteString | undefined, nowNs: number): AuthAnswer<AuthInfo | null> {
-    if (!this.state.enabled || token === undefined) return nobody;
+  authInfo(token: ByteString | undefined, nowNs: number): AuthResult<AuthInfo | null> {
+    if (!this.state.enabled || token === undefined) return noUser;
     const info = this.tokens.info(token, this.state.revision, nowNs);
-    return info === null ? refusedWith('invalidAuthToken') : answered(info);
+    return info === null ? refusedWith('invalidAuthToken') : authOk(info);
   }
 
-  /** For what the member itself proposes, such as revokes of leases: it acts as root. Like a client, it needs tokens to be in use. */
-  rootInfo(): AuthAnswer<AuthInfo | null> {
-    if (!this.state.enabled) return nobody;
+  /**
+   * Root credentials for the member's own proposals, such as lease revokes. Fails if the token provider is
+   * disabled.
+   */
+  rootInfo(): AuthResult<AuthInfo | null> {
+    if (!this.state.enabled) return noUser;
     if (!this.tokens.enabled) return refusedWith('invalidAuthToken');
-    return answered({ username: rootName, revision: this.state.revision });
+    return authOk({ username: rootName, revision: this.state.revision });
   }
 }

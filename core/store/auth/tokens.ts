@@ -1,54 +1,59 @@
 /**
- * How clients say who they are. A client signs in with a password and gets a token, which it sends with each request. There are etcd's two
- * kinds: simple tokens, which every member keeps in memory, and JSON Web Tokens, which carry a signature and are kept nowhere.
+ * Auth tokens. A client authenticates with a password and sends the resulting token with each request. There
+ * are two kinds, as in etcd: simple tokens, which every member keeps in memory, and JSON Web Tokens, which
+ * are signed and stateless.
  */
 import { decodeBase64Url, encodeBase64Url } from '../../base/base64.ts';
 import { type ByteString, emptyByteString, fromText, toHex, toText } from '../../base/bytes.ts';
 import { nsPerSecond } from '../../limits.ts';
 import type { Random } from '../../ports.ts';
-import { answered, type AuthAnswer, refusedWith } from './errors.ts';
+import { authOk, type AuthResult, refusedWith } from './errors.ts';
 
-/** Whose request it is, as of which revision of the auth store. It travels with the request and is checked when that is applied. */
+/**
+ * A request's user and the auth revision at admission. Proposed with the request and checked at apply time.
+ */
 export interface AuthInfo {
   readonly username: ByteString;
   readonly revision: number;
 }
 
-/** What a new token is made for. */
+/** The inputs for issuing a token. */
 export interface TokenGrant {
   readonly username: ByteString;
-  /** Of the auth store. */
+  /** The auth revision. */
   readonly revision: number;
   /** Raft index of the Authenticate request. */
   readonly index: number;
-  /** The letters that came with that request, so that all members make the same token; empty if the provider needs none. */
+  /** The random prefix from that request, so that all members derive the same token. Empty for JWTs. */
   readonly simpleToken: ByteString;
-  /** The member's clock. */
+  /** Current time on this member's clock. */
   readonly nowNs: number;
 }
 
-/** Makes tokens and knows whose they are. One per member. */
+/** Issues tokens and resolves them to users. Each member has one. */
 export interface TokenProvider {
-  /** Whether tokens are kept and known at all: as long as auth is enabled. */
+  /** Whether the provider stores and recognizes tokens. It must be true while auth is enabled. */
   readonly enabled: boolean;
   enable(): void;
   /** Forgets all tokens. */
   disable(): void;
-  /** What an Authenticate request must carry for `assign`. */
+  /** Returns the `simpleToken` that an Authenticate request must carry for `assign`. */
   newSimpleToken(): ByteString;
-  assign(grant: TokenGrant): AuthAnswer<ByteString>;
+  assign(grant: TokenGrant): AuthResult<ByteString>;
   /**
-   * The log index that this member must have applied before it can tell whose the token is; 0: none. Null if this is no token at
-   * all.
+   * The log index that this member must apply before it can resolve the token, or 0 if none. Null if the
+   * token is malformed.
    */
   awaitedIndex(token: ByteString): number | null;
-  /** Whose token it is, null if nobody's. `revision` is the store's at this moment. */
+  /**
+   * Resolves a token, or returns null if it is unknown or expired. `revision` is the current auth revision.
+   */
   info(token: ByteString, revision: number, nowNs: number): AuthInfo | null;
-  /** Ends a user's tokens, as far as the provider can. */
+  /** Invalidates a user's tokens, if the provider supports that. */
   invalidateUser(username: ByteString): void;
 }
 
-/** How passwords are hashed. Hashes may be salted, so one is made by one member, before the request is proposed. */
+/** Hashes passwords. Hashes may be salted, so one member computes the hash before it proposes the request. */
 export interface PasswordHasher {
   hash(password: ByteString): ByteString;
   matches(hash: ByteString, password: ByteString): boolean;
@@ -57,8 +62,8 @@ export interface PasswordHasher {
 const mark = fromText('unprotected$');
 
 /**
- * For simulations alone: the password in hexadecimal after a mark that no real hash has. It protects nothing, costs nothing, and
- * gives the same bytes in every run.
+ * For simulations only. The "hash" is a marker followed by the password in hex. It is insecure, fast and
+ * deterministic.
  */
 export const unprotectedHasher: PasswordHasher = {
   hash(password) {
@@ -69,7 +74,7 @@ export const unprotectedHasher: PasswordHasher = {
   },
 };
 
-/** etcd: simpleTokenTTL. Each use starts it anew. */
+/** etcd: simpleTokenTTL. Each use of a token resets its TTL. */
 export const simpleTokenTtlSeconds = 300;
 
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
@@ -82,14 +87,14 @@ interface Session {
 }
 
 /**
- * etcd's default tokens: random letters, a dot and the raft index of the request that made them. Each member keeps them in memory
- * from the moment it applies that index; none survives a restart. They say who asks, not as of when: what the user may do is
- * looked up as of now.
+ * etcd's default tokens: random letters, a dot and the Raft index of the Authenticate request. Each member
+ * stores the token in memory when it applies that index, so tokens are not persisted. A token identifies only
+ * the user; permissions are checked at the current auth revision.
  */
 export class SimpleTokens implements TokenProvider {
   private readonly random: Random;
   private readonly ttlNs: number;
-  /** By token; the one used last is the last. */
+  /** Keyed by token, least recently used first. */
   private readonly sessions = new Map<ByteString, Session>();
   private on = false;
 
@@ -102,7 +107,7 @@ export class SimpleTokens implements TokenProvider {
     return this.on;
   }
 
-  /** Tokens known, including expired ones that were not used since. */
+  /** Number of stored tokens, including expired ones that are not yet dropped. */
   get size(): number {
     return this.sessions.size;
   }
@@ -122,12 +127,12 @@ export class SimpleTokens implements TokenProvider {
     return token as ByteString;
   }
 
-  assign({ username, index, simpleToken, nowNs }: TokenGrant): AuthAnswer<ByteString> {
+  assign({ username, index, simpleToken, nowNs }: TokenGrant): AuthResult<ByteString> {
     const token = `${simpleToken}.${index}` as ByteString;
-    if (!this.on) return answered(token);
+    if (!this.on) return authOk(token);
     this.dropExpired(nowNs);
     this.remember(token, username, nowNs);
-    return answered(token);
+    return authOk(token);
   }
 
   awaitedIndex(token: ByteString): number | null {
@@ -157,7 +162,7 @@ export class SimpleTokens implements TokenProvider {
     this.sessions.set(token, { username, expiresNs: nowNs + this.ttlNs });
   }
 
-  /** They lie in the order of their last use, so those that expire first come first. */
+  /** Sessions are in LRU order, so the expired ones come first. */
   private dropExpired(nowNs: number): void {
     for (const [token, session] of this.sessions) {
       if (nowNs < session.expiresNs) return;
@@ -166,17 +171,17 @@ export class SimpleTokens implements TokenProvider {
   }
 }
 
-/** RFC 7518's names of what etcd's --auth-token takes as sign-method. */
+/** The sign-method values of etcd's --auth-token, by their RFC 7518 names. */
 export const jwtAlgorithms = [
   ...(['HS256', 'HS384', 'HS512', 'RS256', 'RS384', 'RS512'] as const),
   ...(['PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512'] as const),
 ] as const;
 export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
-/** The cryptography, which the core has none of. */
+/** Signs and verifies JWTs. The host provides it, because core has no cryptography. */
 export interface JwtSigner {
   readonly algorithm: JwtAlgorithm;
-  /** The signature's bytes; null if this member has the public key alone. */
+  /** Returns the signature. The field is null if this member has only the public key. */
   readonly sign: ((input: ByteString) => ByteString) | null;
   verify(input: ByteString, signature: ByteString): boolean;
 }
@@ -184,23 +189,23 @@ export interface JwtSigner {
 interface JwtOptions {
   readonly signer: JwtSigner;
   readonly ttlSeconds?: number;
-  /** Unix time in seconds when the member's clock showed 0: other programs judge `exp` by it. */
+  /** Unix time in seconds at which the member's clock read 0. Needed because `exp` is in Unix time. */
   readonly originUnixSeconds: number;
 }
 
-/** etcd's default of the option ttl. */
+/** etcd's default for the `ttl` option. */
 export const jwtTtlSeconds = 300;
 
 interface Claims {
   readonly username: string;
   readonly revision: number;
-  /** Unix time in seconds from which the token is void. */
+  /** Expiry as Unix time in seconds. */
   readonly exp: number;
 }
 
 /**
- * Tokens that any member can check by their signature (RFC 7519, compact serialisation). Nothing is kept, so none can be taken
- * back; instead they hold the auth store's revision, and any change to the store makes them stale.
+ * Signed tokens that any member can verify (RFC 7519, compact serialization). They are stateless and cannot
+ * be revoked. Instead they carry the auth revision, so any auth change makes them stale.
  */
 export class JwtTokens implements TokenProvider {
   readonly enabled = true;
@@ -215,26 +220,26 @@ export class JwtTokens implements TokenProvider {
   }
 
   enable(): void {
-    // Nothing is kept.
+    // JWTs are stateless.
   }
 
   disable(): void {
-    // Nothing is kept.
+    // JWTs are stateless.
   }
 
   newSimpleToken(): ByteString {
     return emptyByteString;
   }
 
-  assign({ username, revision, nowNs }: TokenGrant): AuthAnswer<ByteString> {
+  assign({ username, revision, nowNs }: TokenGrant): AuthResult<ByteString> {
     const { algorithm, sign } = this.signer;
-    // JSON holds text. A name that is none would come back as another one.
+    // A name that is not valid UTF-8 would not survive the round trip through JSON.
     const name = toText(username);
     if (fromText(name) !== username) return refusedWith('invalidAuthToken');
     if (sign === null) return refusedWith('tokenVerifyOnly');
     const claims: Claims = { exp: this.unixSeconds(nowNs) + this.ttlSeconds, revision, username: name };
     const input = `${encodeJson({ alg: algorithm, typ: 'JWT' })}.${encodeJson(claims)}` as ByteString;
-    return answered(`${input}.${encodeBase64Url(sign(input))}` as ByteString);
+    return authOk(`${input}.${encodeBase64Url(sign(input))}` as ByteString);
   }
 
   awaitedIndex(_token: ByteString): number {
@@ -246,7 +251,7 @@ export class JwtTokens implements TokenProvider {
     const [header, payload, signature] = parts;
     if (parts.length !== 3 || header === undefined || payload === undefined || signature === undefined)
       return null;
-    // The header must name the configured algorithm: a token must not choose how it is checked.
+    // Require the configured algorithm, so that a token cannot choose how it is verified.
     if (decodeJson(header)?.['alg'] !== this.signer.algorithm) return null;
     const signed = decodeBase64Url(signature);
     if (signed === null || !this.signer.verify(`${header}.${payload}` as ByteString, signed)) return null;
@@ -256,7 +261,7 @@ export class JwtTokens implements TokenProvider {
   }
 
   invalidateUser(_username: ByteString): void {
-    // The change that asks for it makes all tokens stale.
+    // The triggering change increments the auth revision, which makes all tokens stale.
   }
 
   private unixSeconds(nowNs: number): number {
@@ -268,7 +273,7 @@ function encodeJson(value: object): ByteString {
   return encodeBase64Url(fromText(JSON.stringify(value)));
 }
 
-/** The object that a part of a token holds; null if it holds none. */
+/** Decodes one part of a token. Returns null unless it is a base64url-encoded JSON object. */
 function decodeJson(part: ByteString): Readonly<Record<string, unknown>> | null {
   const bytes = decodeBase64Url(part);
   if (bytes === null) return null;

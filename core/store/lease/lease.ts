@@ -1,56 +1,59 @@
 /**
- * One lease: a time to live that keys are attached to. When it ends, they are deleted. Here is how long it still has, and how it is stored;
- * what happens to all leases of a member is in lessor.ts.
+ * A single lease: a TTL with attached keys, which are deleted when it expires. This file covers its expiry
+ * time and stored form. lessor.ts manages all leases of a member.
  */
 import { type ByteString, fromBytes } from '../../base/bytes.ts';
 import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { nsPerMs } from '../../limits.ts';
 import { type LeaseId, readLease, writeLease } from '../mvcc/revision.ts';
 
-/** Expiry of every lease on a member that is not the primary: only the leader's lessor measures time. */
+/** The expiry of every lease on a non-leader. Only the leader's lessor, the primary, tracks time. */
 export const forever = Infinity;
 
 export interface Lease {
   readonly id: LeaseId;
-  /** Seconds granted; a renewal starts them anew. */
+  /** The granted TTL in seconds. A renewal resets the remaining time to it. */
   readonly ttl: number;
-  /** Seconds left at the last checkpoint; 0: there was none since the last renewal. */
+  /** Seconds left at the last checkpoint, or 0 if there was none since the last renewal. */
   readonly remainingTtl: number;
-  /** Milliseconds of the member's own clock, or `forever`. */
+  /** Expiry in milliseconds on the member's clock, or `forever`. */
   readonly expiryMs: number;
-  /** In the order of attachment; whatever leaves the lessor is sorted. */
+  /** In attachment order. The lessor sorts keys wherever the order is observable. */
   readonly keys: ReadonlySet<ByteString>;
 }
 
-/** The lessor's own view of it. Plain data. */
+/** The lessor's mutable record of a lease. Plain data. */
 export interface LeaseState extends Lease {
   remainingTtl: number;
   expiryMs: number;
-  /** Checkpoints that this member handed out as the primary, and how many of them are known to be over. */
+  /**
+   * How many checkpoints this member issued as primary, and how many of those are known to be applied or
+   * lost.
+   */
   checkpointsTaken: number;
-  checkpointsOver: number;
+  checkpointsSettled: number;
   readonly keys: Set<ByteString>;
 }
 
-/** Seconds that a lease gets when a primary starts to measure it: what a checkpoint left of it, or all. */
+/** Seconds that a new primary gives the lease: the checkpointed remainder if any, otherwise the full TTL. */
 export function secondsToRun(lease: Lease): number {
   return lease.remainingTtl > 0 ? lease.remainingTtl : lease.ttl;
 }
 
 /**
- * Leases count in whole milliseconds, because their longest time in nanoseconds is above 2^53. Rounding up makes a lease
- * expire up to a millisecond late, never early.
+ * Leases use whole milliseconds, because the maximum TTL in nanoseconds exceeds 2^53. Rounding up makes a
+ * lease expire up to 1 ms late, never early.
  */
 export function expiryClockMs(nowNs: number): number {
   return Math.ceil(nowNs / nsPerMs);
 }
 
-/** Whether the time is over. The clock is rounded down here: rounded up, as for the expiry, it would end leases early. */
+/** The clock is rounded down here, because rounding up would expire leases early. */
 export function isExpired(lease: Lease, nowNs: number): boolean {
   return Math.floor(nowNs / nsPerMs) >= lease.expiryMs;
 }
 
-/** Total order for lists and for spreading: who expires first, then the id. */
+/** Orders leases by expiry, then by id. */
 export function compareExpiries(a: Lease, b: Lease): number {
   if (a.expiryMs !== b.expiryMs) return a.expiryMs < b.expiryMs ? -1 : 1;
   return compareLeaseIds(a.id, b.id);
@@ -61,8 +64,8 @@ export function compareLeaseIds(a: LeaseId, b: LeaseId): number {
 }
 
 /**
- * The shortest time to live in seconds: one and a half elections, rounded up, so that a lease outlives the change of the
- * leader (etcd: minTTL).
+ * The minimum TTL in seconds: 1.5 election timeouts, rounded up, so that a lease survives a leader change
+ * (etcd: minTTL).
  */
 export function minimumTtl(electionTicks: number, heartbeatIntervalMs: number): number {
   return Math.ceil((Math.floor((3 * electionTicks) / 2) * heartbeatIntervalMs) / 1000);
@@ -92,7 +95,7 @@ export function encodeLease(record: LeaseRecord): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError on bytes that are no lease. */
+/** Throws ProtobufError on invalid input. */
 export function decodeLease(bytes: Uint8Array): LeaseRecord {
   const reader = new ProtobufReader(bytes);
   let id: LeaseId = 0n;

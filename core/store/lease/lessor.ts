@@ -1,18 +1,19 @@
 /**
- * The leases of one member (etcd: lessor).
+ * Manages a member's leases (etcd: lessor).
  *
- * Every member has the same leases with the same keys, for grants, revokes and checkpoints come out of the log. Time is measured by the
- * leader alone, the primary: it proposes to revoke what has expired, and a lease is gone when that entry is applied. No member removes one
- * by itself.
+ * Grants, revokes and checkpoints go through the log, so all members have the same leases and keys. Only the
+ * leader's lessor, the primary, tracks time. It proposes a revoke for each expired lease, and every member
+ * removes the lease when it applies that entry.
  *
- * Renewals are not in the log, so a new leader does not know of them. It gives every lease its time anew, and an election timeout on top: a
- * lease may last longer than was promised, never shorter. With 600 s to live, and (if turned on) a checkpoint of the time left every 300 s:
+ * Renewals are not replicated, so a new leader restarts every lease and adds one election timeout. A lease
+ * may therefore last longer than its TTL, but never shorter. Example with a 600 s TTL and optional
+ * checkpoints every 300 s:
  *
- *     at       what happens                         expires on the leader at
- *     0 s      n1 leads and grants the lease        600 s
- *     300 s    a checkpoint: 300 s are left         600 s
+ *     time     event                                expiry on the leader
+ *     0 s      leader n1 grants the lease           600 s
+ *     300 s    checkpoint: 300 s remain             600 s
  *     400 s    n1 fails
- *     402 s    n2 leads                             402 + 1 + 300 = 703 s; without the checkpoint 1003 s
+ *     402 s    n2 becomes leader                    402 + 1 + 300 = 703 s (1003 s without the checkpoint)
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
@@ -27,7 +28,7 @@ import {
   leaseTtlSecondsMax,
   nsPerMs,
 } from '../../limits.ts';
-import type { Reading } from '../../storage/backend/backend.ts';
+import type { BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 import { type KeyRange, type LeaseId, noLease } from '../mvcc/revision.ts';
 import type { LeaseAttachments } from '../mvcc/state.ts';
@@ -46,14 +47,17 @@ import {
 import { TimeHeap } from './time_heap.ts';
 
 export interface LessorOptions {
-  /** Seconds; shorter times are raised to it. See `minimumTtl`. */
+  /** Minimum TTL in seconds. Shorter TTLs are raised to it. See `minimumTtl`. */
   readonly minTtl: number;
-  /** Write the time left into the log every so often (etcd 3.4: --experimental-enable-lease-checkpoint). Off by default. */
+  /**
+   * Periodically checkpoint remaining TTLs to the log (etcd 3.4: --experimental-enable-lease-checkpoint).
+   * Default: false.
+   */
   readonly checkpoints?: boolean;
-  /** Keep what checkpoints say in the backend, too (etcd: ...-checkpoint-persist). Off by default. */
+  /** Also persist checkpoints in the backend (etcd: ...-checkpoint-persist). Default: false. */
   readonly persistCheckpoints?: boolean;
   readonly checkpointIntervalMs?: number;
-  /** Checkpoints in one log entry. */
+  /** Maximum number of checkpoints per log entry. */
   readonly checkpointBatchMax?: number;
   readonly bugs?: BugSwitches;
 }
@@ -71,7 +75,7 @@ export class Lessor implements LeaseAttachments {
   private primary = false;
 
   constructor(options: LessorOptions) {
-    assert(options.minTtl > 0, `the shortest lease lasts ${options.minTtl} s`);
+    assert(options.minTtl > 0, `minTtl must be positive, got ${options.minTtl} s`);
     this.options = options;
     this.bugs = options.bugs ?? noBugs;
     this.checkpointIntervalMs = options.checkpointIntervalMs ?? leaseCheckpointIntervalMs;
@@ -79,8 +83,8 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Takes over the leases that a backend holds, at the start or after a snapshot replaced it. Comes before the key-value store
-   * is restored, because that attaches keys to leases. Throws ProtobufError on a record that is no lease.
+   * Loads the leases from a backend, at startup or after a snapshot. Call it before restoring the key-value
+   * store, which attaches keys to leases. Throws ProtobufError on a corrupt record.
    */
   recover(backend: LeaseBackend): void {
     this.demote();
@@ -91,7 +95,7 @@ export class Lessor implements LeaseAttachments {
     tx.createBucket(Buckets.lease);
     tx.visit(Buckets.lease, emptyByteString, undefined, (_key, value) => {
       const { id, ttl, remainingTtl } = decodeLease(value);
-      // The shortest time may have been raised since the lease was granted.
+      // The minimum TTL may have been raised since the lease was granted.
       this.add(id, Math.max(ttl, this.options.minTtl), remainingTtl);
       return true;
     });
@@ -105,16 +109,16 @@ export class Lessor implements LeaseAttachments {
       remainingTtl,
       expiryMs: forever,
       checkpointsTaken: 0,
-      checkpointsOver: 0,
+      checkpointsSettled: 0,
       keys: new Set(),
     };
     this.leases.set(id, lease);
     return lease;
   }
 
-  // --- out of the log, alike on every member
+  // --- applied from the log, identically on every member
 
-  /** Adds a lease of `ttl` seconds, raised to the shortest. `nowNs` counts on the primary only. */
+  /** Adds a lease of `ttl` seconds, but at least `minTtl`. Only the primary uses `nowNs`. */
   grant(id: LeaseId, ttl: number, nowNs: number): Lease | GrantError {
     if (id === noLease) return 'not-found';
     if (ttl > leaseTtlSecondsMax) return 'ttl-too-large';
@@ -130,7 +134,7 @@ export class Lessor implements LeaseAttachments {
     const lease = this.leases.get(id);
     if (lease === undefined) return 'not-found';
     const txn = store.write();
-    // The order decides the sub revisions, so it must be the same everywhere (etcd issue 6559).
+    // The order determines the sub revisions, so it must be the same on all members (etcd issue 6559).
     const keys = this.bugs.has('revokes-in-map-order') ? [...lease.keys] : keysOf(lease);
     for (const key of keys) txn.deleteRange({ kind: 'point', key });
     txn.batch.delete(Buckets.lease, leaseKey(id));
@@ -140,14 +144,17 @@ export class Lessor implements LeaseAttachments {
   }
 
   private forget(lease: Lease): void {
-    // The store detaches what it deletes, and every key that is attached exists.
+    // Every attached key exists, and deleting it detached it.
     assert(lease.keys.size === 0, `lease ${lease.id} has keys that the store does not have`);
     this.leases.delete(lease.id);
     this.expiries.delete(lease.id);
     this.dueCheckpoints.delete(lease.id);
   }
 
-  /** Takes note of the time left, so that the next primary does not start the lease anew. A missing lease is no error. */
+  /**
+   * Records remaining TTLs, so that the next primary does not restart the leases in full. Ignores unknown
+   * leases.
+   */
   checkpoint(checkpoints: readonly LeaseCheckpoint[], nowNs: number): void {
     const leases = checkpoints.flatMap(({ ID, remaining_TTL }) => {
       const lease = this.leases.get(ID);
@@ -160,15 +167,15 @@ export class Lessor implements LeaseAttachments {
   }
 
   private persist(leases: readonly Lease[]): void {
-    assert(this.backend !== null, 'a lessor recovers before it grants');
+    assert(this.backend !== null, 'recover() must be called before a lease is persisted');
     const tx = this.backend.lockForApply();
     for (const lease of leases) tx.put(Buckets.lease, leaseKey(lease.id), encodeLease(lease));
     this.backend.unlock();
   }
 
   /**
-   * Binds a key to a lease; a key has one lease at most. A lease that is missing is ignored: a restored store may hold keys whose
-   * lease it does not know.
+   * Attaches a key to a lease and detaches it from any other. Ignores an unknown lease, because a restored
+   * store may hold keys whose lease is gone.
    */
   attach(id: LeaseId, key: ByteString): void {
     const lease = this.leases.get(id);
@@ -179,18 +186,18 @@ export class Lessor implements LeaseAttachments {
     this.leaseOfKey.set(key, id);
   }
 
-  /** Releases the key if it is bound to this lease: a put may have bound it to another one before. */
+  /** Detaches the key, unless a put has already attached it to another lease. */
   detach(id: LeaseId, key: ByteString): void {
     if (this.leaseOfKey.get(key) !== id) return;
     this.leaseOfKey.delete(key);
     this.leases.get(id)?.keys.delete(key);
   }
 
-  // --- the primary's clock
+  // --- expiry tracking on the primary
 
   /**
-   * The member leads and has applied its own term's first entry. Every lease gets its full time again, and `extendNs` (one
-   * election timeout) for the time without a leader, because it is not known when it was renewed last.
+   * Makes this lessor the primary. Call it when the leader has applied the first entry of its term. The last
+   * renewal times are unknown, so every lease restarts, extended by `extendNs` (one election timeout).
    */
   promote(nowNs: number, extendNs: number): void {
     this.primary = true;
@@ -198,19 +205,20 @@ export class Lessor implements LeaseAttachments {
     spreadPileUps(this.leases.values(), expiryClockMs(nowNs), (lease, byMs) => {
       this.restart(this.leases.get(lease.id) as LeaseState, nowNs, extendNs + byMs * nsPerMs);
     });
-    // Checkpoints go on under every leader, or all would start from what the first one left (etcd pull request 13508).
+    // Each leader must schedule checkpoints, or all later leaders would restart from the first leader's last
+    // checkpoint (etcd pull request 13508).
     if (this.bugs.has('checkpoints-end')) this.dueCheckpoints.clear();
   }
 
-  /** The member does not lead any more: nothing expires here until it leads again. */
+  /** Stops tracking expiry because the member is no longer the leader. */
   demote(): void {
     this.primary = false;
     this.expiries.clear();
     this.dueCheckpoints.clear();
     for (const lease of this.leases.values()) {
       lease.expiryMs = forever;
-      // What was under way is in the log before the next primary's first entry, or lost.
-      lease.checkpointsOver = lease.checkpointsTaken;
+      // In-flight checkpoints are either lost or ordered before the next primary's first entry.
+      lease.checkpointsSettled = lease.checkpointsTaken;
     }
   }
 
@@ -230,15 +238,19 @@ export class Lessor implements LeaseAttachments {
     else this.dueCheckpoints.set(lease.id, expiryClockMs(nowNs) + this.checkpointIntervalMs);
   }
 
-  /** A client keeps the lease alive. The caller has made sure that this member still leads: see `leadershipIsFresh`. */
+  /**
+   * Renews a lease. The caller must have confirmed that this member is still the leader: see
+   * `leadershipIsFresh`.
+   */
   renew(id: LeaseId, nowNs: number): Renewal {
     if (!this.primary) return { kind: 'not-primary' };
     const lease = this.leases.get(id);
     if (lease === undefined) return { kind: 'not-found' };
-    // It may have been handed out already; a success now could be followed by its end at any time.
+    // A revoke may already be proposed, so a successful renewal could be followed by an immediate expiry.
     if (isExpired(lease, nowNs)) return { kind: 'expired' };
-    // The next primary would start from a checkpoint made before this renewal and end the lease early.
-    if (lease.remainingTtl > 0 || lease.checkpointsOver < lease.checkpointsTaken) {
+    // Clear the checkpoint first. Otherwise the next primary would restart from it and expire the lease
+    // early.
+    if (lease.remainingTtl > 0 || lease.checkpointsSettled < lease.checkpointsTaken) {
       return { kind: 'checkpoint', pending: { lease, checkpointsTaken: lease.checkpointsTaken } };
     }
     return this.extend(lease, nowNs);
@@ -251,24 +263,25 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Goes on after the checkpoint that `renew` asked for was applied. Much may have happened meanwhile: the lease may be gone, or
-   * gone and granted anew (etcd issue 20616), or there may be a later checkpoint to clear.
+   * Completes a renewal after the checkpoint that `renew` requested was applied. Meanwhile the lease may have
+   * been revoked, revoked and granted again (etcd issue 20616), or checkpointed again.
    */
   finishRenewal({ lease, checkpointsTaken }: PendingRenewal, nowNs: number): Renewal {
     const present = this.leases.get(lease.id);
-    const looksAgain = !this.bugs.has('renews-dead-lease');
-    if (looksAgain && this.primary && present !== lease) return { kind: 'not-found' };
-    // Proposals keep their order, so all that were handed out before this one have been applied or are lost.
+    const rechecks = !this.bugs.has('renews-dead-lease');
+    if (rechecks && this.primary && present !== lease) return { kind: 'not-found' };
+    // Proposals stay in order, so all earlier checkpoints are now applied or lost.
     if (present !== undefined) {
-      present.checkpointsOver = Math.max(present.checkpointsOver, checkpointsTaken);
+      present.checkpointsSettled = Math.max(present.checkpointsSettled, checkpointsTaken);
     }
-    if (looksAgain) return this.renew(lease.id, nowNs);
+    if (rechecks) return this.renew(lease.id, nowNs);
     return present === undefined ? { kind: 'renewed', ttl: lease.ttl } : this.extend(present, nowNs);
   }
 
   /**
-   * Leases that have expired and are to be revoked through the log, earliest first. Call it every `leaseCheckIntervalMs`. Each
-   * comes again after `leaseRevokeRetryMs` as long as it is there, because a proposal may be lost. Empty unless primary.
+   * Returns the expired leases to revoke through the log, earliest first. Call it every
+   * `leaseCheckIntervalMs`. A proposal may be lost, so a lease that still exists after `leaseRevokeRetryMs`
+   * is returned again. Empty unless this lessor is the primary.
    */
   takeExpired(nowNs: number): LeaseId[] {
     const limit = (leaseRevokesPerSecond * leaseCheckIntervalMs) / 1000;
@@ -283,8 +296,8 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Checkpoints that are due and are to go through the log as one entry. Call it again while it returns
-   * `leaseCheckpointBatchMax` of them. Empty unless primary and `checkpoints` is on.
+   * Returns the due checkpoints, to be proposed as one entry. Call it again if it returns a full batch. Empty
+   * unless this lessor is the primary and `checkpoints` is on.
    */
   takeCheckpoints(nowNs: number): LeaseCheckpoint[] {
     const nowMs = expiryClockMs(nowNs);
@@ -293,7 +306,7 @@ export class Lessor implements LeaseAttachments {
     for (; due !== undefined && due.atMs <= nowMs; due = this.dueCheckpoints.first) {
       if (taken.length === this.checkpointBatchMax) break;
       const lease = this.leases.get(due.id) as LeaseState;
-      // Once more if the entry gets lost; if it is applied, the interval starts again.
+      // Reschedule in case the proposal is lost. Applying it resets the interval.
       this.dueCheckpoints.set(due.id, nowMs + this.checkpointIntervalMs);
       const remaining = Math.ceil((lease.expiryMs - nowMs) / 1000);
       if (remaining <= 0) this.dueCheckpoints.delete(due.id);
@@ -307,7 +320,7 @@ export class Lessor implements LeaseAttachments {
 
   // --- reading
 
-  /** Whether a put may name the lease. */
+  /** Whether the lease exists. */
   has(id: LeaseId): boolean {
     return this.leases.has(id);
   }
@@ -316,12 +329,12 @@ export class Lessor implements LeaseAttachments {
     return this.leases.get(id);
   }
 
-  /** The lease the key is bound to, or `noLease`. */
+  /** The lease that the key is attached to, or `noLease`. */
   leaseOf(key: ByteString): LeaseId {
     return this.leaseOfKey.get(key) ?? noLease;
   }
 
-  /** The time left is known to the primary only. Keys are listed if asked for. */
+  /** Only the primary knows the remaining TTL. Includes the keys if `withKeys` is true. */
   timeToLive(id: LeaseId, nowNs: number, withKeys: boolean): TimeToLive {
     if (!this.primary) return { kind: 'not-primary' };
     const lease = this.leases.get(id);
@@ -330,15 +343,15 @@ export class Lessor implements LeaseAttachments {
     return { kind: 'alive', ttl, grantedTtl: lease.ttl, keys: withKeys ? keysOf(lease) : [] };
   }
 
-  /** For audits: why a lease might not end in time; null if all would. */
-  disorder(): string | null {
-    if (this.expiries.size !== (this.primary ? this.leases.size : 0)) return 'not every lease has one end';
+  /** For audits: describes an inconsistency in the expiry heaps, or returns null. */
+  findInconsistency(): string | null {
+    if (this.expiries.size !== (this.primary ? this.leases.size : 0)) return 'the expiry heap does not have exactly one entry per lease';
     return this.expiries.isInOrder && this.dueCheckpoints.isInOrder
       ? null
-      : 'the times of leases are out of order';
+      : 'the lease expiry or checkpoint heap is out of order';
   }
 
-  /** All leases: who expires first (on the primary), then by id. */
+  /** All leases, sorted by expiry (on the primary) and then by id. */
   list(): Lease[] {
     return [...this.leases.values()].sort(compareExpiries);
   }
@@ -349,9 +362,11 @@ function keysOf(lease: Lease): ByteString[] {
 }
 
 /**
- * `checkpoint`: a checkpoint of 0 seconds left must be proposed now, and `finishRenewal` be called when it was applied.
- * `expired`: it is being revoked; asking again later tells how that ended.
- * `not-primary`: ask the leader.
+ * The result of `renew`.
+ *
+ * - `checkpoint`: propose a checkpoint with 0 seconds remaining, and call `finishRenewal` once it is applied.
+ * - `expired`: the lease is being revoked. Retry later to get the final result.
+ * - `not-primary`: forward the request to the leader.
  */
 export type Renewal =
   | { readonly kind: 'renewed'; readonly ttl: number }
@@ -363,7 +378,7 @@ export type Renewal =
 /** A renewal that waits for its checkpoint. */
 export interface PendingRenewal {
   readonly lease: Lease;
-  /** Checkpoints of the lease that were handed out before. */
+  /** Number of checkpoints issued for the lease before this renewal. */
   readonly checkpointsTaken: number;
 }
 
@@ -387,15 +402,15 @@ interface LeaseCheckpoint {
   readonly remaining_TTL: number;
 }
 
-/** Below the limit, so that leases that fall due later find room. */
+/** Below the revoke rate limit, to leave room for leases that expire later. */
 const spreadPerSecond = Math.floor((3 * leaseRevokesPerSecond) / 4);
 
 const secondMs = 1000;
 
 /**
- * Leases that a new primary restarts all at once would also expire all at once, faster than they can be revoked. Calls
- * `delay` for those that come too thick, with the milliseconds by which each must expire later, so that about three quarters
- * of the revoke rate fall due in a second.
+ * Spreads out expiries after a leader change. Leases that restart together would otherwise expire together,
+ * faster than they can be revoked. Calls `delay` with the extra milliseconds for each lease in an overfull
+ * second, so that expiries stay near 75% of the revoke rate limit.
  */
 function spreadPileUps(
   leases: Iterable<Lease>,
@@ -403,7 +418,7 @@ function spreadPileUps(
   delay: (lease: Lease, byMs: number) => void,
 ): void {
   const sorted = [...leases].sort(compareExpiries);
-  // With fewer than that no second can hold too many.
+  // With so few leases, no second can exceed the limit.
   if (sorted.length < leaseRevokesPerSecond) return;
   let windowStartMs = -Infinity;
   let windowEndMs = -Infinity;
@@ -420,36 +435,36 @@ function spreadPileUps(
     if (inWindow <= spreadPerSecond) continue;
     const slotMs = Math.ceil((inWindow * secondMs) / spreadPerSecond);
     const byMs = Math.max(0, slotMs - (remainingMs - windowStartMs));
-    // What would fall due before the last one that was moved belongs to the same pile.
+    // Extend the window to the delayed lease, so that leases due before it are spread too.
     windowEndMs = windowStartMs + slotMs;
     delay(lease, byMs);
   }
 }
 
 /**
- * Whether a leader may trust its own belief to lead when it renews, revokes or checkpoints. One that was stalled (in an fsync,
- * say) may have been deposed meanwhile, and the leases renewed elsewhere: unless it ticked lately, it has to confirm its
- * leadership with a quorum first, as a linearizable read does (etcd issue 15247).
+ * Whether the leader has ticked recently enough to renew, revoke or checkpoint without confirming its
+ * leadership. A stalled leader (in an fsync, for example) may have been deposed and the leases renewed
+ * elsewhere. It must first confirm with a quorum, as for a linearizable read (etcd issue 15247).
  */
 export function leadershipIsFresh(lastTickNs: number, nowNs: number, tickIntervalNs: number): boolean {
   return nowNs - lastTickNs < leaseStalledTicks * tickIntervalNs;
 }
 
-/** What the lessor needs of a write transaction of the backend. */
-interface LeaseTx extends Reading {
+/** The part of a backend write transaction that the lessor uses. */
+interface LeaseTx extends BackendReader {
   createBucket(name: ByteString): void;
   put(bucket: ByteString, key: ByteString, value: Uint8Array): void;
   delete(bucket: ByteString, key: ByteString): void;
 }
 
-/** What the lessor needs of the backend. */
+/** The part of the backend that the lessor uses. */
 interface LeaseBackend {
   lock(): LeaseTx;
   lockForApply(): LeaseTx;
   unlock(): void;
 }
 
-/** What a revoke needs of the key-value store: its write transaction and the backend's, which are one. */
+/** The part of the key-value store that a revoke uses. Its write transaction includes the backend's. */
 interface RevokeStore {
   write(): RevokeTxn;
 }

@@ -1,4 +1,4 @@
-/** What falls due when: a binary heap with one time for each lease. Equal times come out in the order of the ids. */
+/** An entry of `TimeHeap`, a binary min-heap with one due time per lease. Ties are ordered by lease id. */
 import { assertDefined } from '../../base/assert.ts';
 import type { LeaseId } from '../mvcc/revision.ts';
 import { compareLeaseIds } from './lease.ts';
@@ -21,12 +21,12 @@ export class TimeHeap {
     return this.items[0];
   }
 
-  /** For audits: whether nothing stands behind what is later. */
+  /** For audits: whether the heap property holds. */
   get isInOrder(): boolean {
     return this.items.every((item, at) => at === 0 || (this.items[(at - 1) >> 1] as Item).atMs <= item.atMs);
   }
 
-  /** Adds the lease or moves it to another time. */
+  /** Inserts the lease, or updates its due time. */
   set(id: LeaseId, atMs: number): void {
     const at = this.positions.get(id) ?? this.items.length;
     this.place({ id, atMs }, at);
@@ -53,7 +53,7 @@ export class TimeHeap {
     this.positions.set(item.id, at);
   }
 
-  /** Returns where the item ends up. */
+  /** Returns the item's new position. */
   private siftUp(from: number): number {
     const item = this.items[from] as Item;
     let at = from;

@@ -1,48 +1,49 @@
 /**
- * Compaction: revisions below r become unreadable at once, and what no read can reach any more is removed bit by bit.
+ * Compaction at revision r makes older revisions unreadable immediately, then deletes unreachable entries in
+ * batches.
  *
- *     scheduleCompaction(r)   commits `scheduledCompactRev` = r, and from then on refuses reads below r
- *     compactStep, often      looks at the next entries, removes those that the key index does not keep, and commits
- *     compactStep, at last    writes `finishedCompactRev` = r
+ *     scheduleCompaction(r)   commits `scheduledCompactRev` = r; reads below r now fail
+ *     compactStep, repeated   scans a batch, deletes the entries that the key index does not keep, commits
+ *     compactStep, last       writes `finishedCompactRev` = r
  *
- * A member may end at any of these points. If it starts with scheduled above finished, it goes through the entries again from the first:
- * whether one is kept depends on what is stored alone, so it does not matter how far the steps had come. Which entries a compaction keeps
- * is worked out in state.ts.
+ * A member may crash at any point. If it restarts with scheduled > finished, it rescans from the first entry.
+ * That is safe because whether an entry is kept depends only on the stored data. key_index.ts decides which
+ * entries are kept.
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, fromBytes, fromText, toBytes } from '../../base/bytes.ts';
 import { compactionHashesKept } from '../../limits.ts';
-import type { BatchTx, Reading } from '../../storage/backend/backend.ts';
+import type { BatchTx, BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 import { decodeKey, KvHasher, MvccError, notCompacted, parseRevisionKey, revisionKey } from './revision.ts';
 import type { Compaction, CompactionProgress, RevisionError, StoreState } from './state.ts';
 import { keeps } from './key_index.ts';
 
 /**
- * Makes revisions below this one unreadable and plans the removal of what no read can reach. That is on its way to the disk when
- * this returns, so that a member that starts again goes on with it. Returns why not, or null.
+ * Makes older revisions unreadable and queues their deletion. Starts a backend commit, so that a restarted
+ * member resumes the compaction. Returns an error, or null on success.
  */
 export function scheduleCompaction(state: StoreState, revision: number): RevisionError | null {
-  assert(state.batch === null, 'no compaction within a write transaction');
+  assert(state.batch === null, 'cannot compact inside a write transaction');
   if (revision <= state.compactRevision) return 'compacted';
   if (revision > state.revision) return 'future';
   const { backend, compactRevision: previous } = state;
   state.compactRevision = revision;
   writeCompactRevision(backend.lockForApply(), scheduledCompactKey, revision);
   backend.unlock();
-  state.pass('compactBeforeCommitScheduledCompact');
+  state.failpoint('compactBeforeCommitScheduledCompact');
   backend.commit();
-  state.pass('compactAfterCommitScheduledCompact');
+  state.failpoint('compactAfterCommitScheduledCompact');
   state.compactions.push({ revision, previous, resumed: false, progress: null });
   return null;
 }
 
 /**
- * Looks at the next entries of the oldest compaction that has work left, removes those that no read can reach, and commits. Any
- * number of steps may be lost or done again: which entries go depends on what is stored alone. Returns whether there is more to do.
+ * Scans the next batch of the oldest unfinished compaction, deletes unreachable entries and commits. Steps
+ * can safely be lost or repeated. Returns whether there is more to do.
  */
 export function compactStep(state: StoreState, entriesMax: number): boolean {
-  assert(state.batch === null, 'no compaction within a write transaction');
+  assert(state.batch === null, 'cannot compact inside a write transaction');
   const compaction = state.compactions[0];
   if (compaction === undefined) return false;
   compaction.progress ??= begin(state, compaction);
@@ -52,16 +53,16 @@ export function compactStep(state: StoreState, entriesMax: number): boolean {
   for (const key of removed) tx.delete(Buckets.key, key);
   const finished = scanned < entriesMax;
   if (finished) {
-    state.pass('compactBeforeSetFinishedCompact');
+    state.failpoint('compactBeforeSetFinishedCompact');
     writeCompactRevision(tx, finishedCompactKey, compaction.revision);
   }
   backend.unlock();
-  if (finished) state.pass('compactAfterSetFinishedCompact');
+  if (finished) state.failpoint('compactAfterSetFinishedCompact');
   if (!finished) {
-    // Deletes would pile up in the readers' buffer.
-    state.pass('compactBeforeCommitBatch');
+    // Commit now, or the deletes would pile up in the read buffer.
+    state.failpoint('compactBeforeCommitBatch');
     backend.commit();
-    state.pass('compactAfterCommitBatch');
+    state.failpoint('compactAfterCommitBatch');
     return true;
   }
   state.finishedCompactRevision = compaction.revision;
@@ -82,13 +83,13 @@ function begin(state: StoreState, { revision, previous }: Compaction): Compactio
   };
 }
 
-/** The first revision whose tombstones a compaction keeps: its own. */
+/** The first revision whose tombstones are kept: the compact revision, unless a bug is injected. */
 function tombstonesFrom({ bugs }: StoreState, compactRevision: number): number {
   const dropsItsOwn = bugs.has('compaction-drops-tombstone') || bugs.has('compaction-forgets-revision');
   return dropsItsOwn ? compactRevision + 1 : compactRevision;
 }
 
-/** Reads and hashes the next entries, and finds those to remove. */
+/** Reads and hashes the next batch, and collects the entries to delete. */
 function scan(
   state: StoreState,
   compaction: Compaction,
@@ -108,7 +109,7 @@ function scan(
     const kept =
       history !== undefined && keeps(history, stored.revision, compaction.revision, keptTombstones);
     if (!kept) removed.push(key);
-    // With no key left at the revision, what the compaction before left counts; see hashKv.
+    // If no key exists at the revision, hash what the previous compaction left. See hashKv.
     progress.hasher.add(key, value, stored, () => kept || !progress.keysExist);
     progress.next = `${key}\0` as ByteString;
     return scanned < entriesMax;
@@ -117,7 +118,7 @@ function scan(
   return { scanned, removed };
 }
 
-/** Keys of the `meta` bucket: the last compaction that was requested, and the last whose removals are done. */
+/** Keys in the `meta` bucket for the last scheduled and the last finished compaction. */
 export const scheduledCompactKey = fromText('scheduledCompactRev');
 export const finishedCompactKey = fromText('finishedCompactRev');
 
@@ -126,7 +127,7 @@ function writeCompactRevision(tx: BatchTx, key: ByteString, main: number): void 
 }
 
 /** -1 if there is none. Throws MvccError. */
-export function readCompactRevision(reading: Reading, key: ByteString): number {
+export function readCompactRevision(reading: BackendReader, key: ByteString): number {
   const bytes = reading.get(Buckets.meta, key);
   if (bytes === undefined) return notCompacted;
   try {

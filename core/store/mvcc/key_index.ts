@@ -1,42 +1,44 @@
 /**
- * The in-memory index of the revisions at which each key changed. The pairs themselves are in the database.
+ * The in-memory index of the revisions at which each key changed. The key-value pairs are in the backend.
  *
- * A put on a key that does not exist begins a generation of it, a tombstone ends one. A key that was put at 2 and 4, deleted at 5, put at 7
- * and deleted at 9 has two:
+ * A put on a missing key starts a generation, and a tombstone ends it. A key that was put at 2 and 4, deleted
+ * at 5, put at 7 and deleted at 9 has two generations:
  *
  *     change       2   4   5†   7   9†      († a tombstone)
  *     generation   1   1   1    2   2
  *
- * A read at a revision finds the newest change up to it, and nothing if that is a tombstone: 4 at 4, nothing at 5 or 6, 7 at 8.
+ * A read at revision r finds the newest change <= r, or nothing if that is a tombstone. Here a read at 4
+ * finds 4, at 5 or 6 nothing, and at 8 finds 7.
  *
- * A compaction at r keeps what a read at r finds and all that comes later; and a tombstone at r itself, since a watch may begin there:
+ * A compaction at r keeps what a read at r finds and every later change. It also keeps a tombstone at exactly
+ * r, because a watch may start there:
  *
  *     r     keeps            because
  *     4     4  5†  7  9†     a read at 4 finds 4
- *     5     5†  7  9†        a watch from 5 on has to see the delete
- *     6     7  9†            at 6 the key did not exist, and nobody can ask for 5 any more
+ *     5     5†  7  9†        a watch from 5 must see the delete
+ *     6     7  9†            the key did not exist at 6, and 5 is no longer readable
  *     8     7  9†            a read at 8 finds 7
- *     10    nothing          the key leaves the index
+ *     10    nothing          the key is removed from the index
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
 import { type KeyRange, type KeyValue, type LeaseId, noLease, type Revision } from './revision.ts';
 
-/** Plain data and flat, because there are millions of them. */
+/** The history of one key. Flat plain data, because there can be millions. */
 export interface KeyIndex {
-  /** Two numbers for each change, ascending: main, and twice sub plus 1 for a tombstone. */
+  /** Two numbers per change, in revision order: `main`, and `2 * sub + (tombstone ? 1 : 0)`. */
   changes: number[];
   /** Revision of the put that created the key; 0 if it does not exist now. */
   created: number;
-  /** Puts since then, those that were compacted included; 0 if the key does not exist now. */
+  /** Number of puts since `created`, including compacted ones; 0 if the key does not exist now. */
   version: number;
-  /** Of the newest put; none if the key does not exist now. */
+  /** Lease of the newest put; `noLease` if the key does not exist now. */
   lease: LeaseId;
-  /** Hash of the pair as it is now, so that the state digest can take it out without reading the pair. */
+  /** Hash of the current pair, so that the state digest can subtract it without reading the pair. */
   hashLow: number;
   hashHigh: number;
-  /** The newest pair that was read or written lately: see PairCache. */
+  /** The newest pair that was recently read or written. See PairCache. */
   cached: KeyValue | null;
 }
 
@@ -56,14 +58,16 @@ export function addPut(index: KeyIndex, revision: Revision): void {
   index.version++;
 }
 
-/** Records a delete: the end of the generation. */
+/** Records a delete, which ends the generation. */
 export function addTombstone(index: KeyIndex, revision: Revision): void {
   addChange(index, revision, 1);
   index.created = 0;
   index.version = 0;
 }
 
-/** Up to here an array is replaced by one that just fits; a push would reserve room for many more changes. */
+/**
+ * Shorter arrays are reallocated at their exact size, because `push` would reserve a lot of spare capacity.
+ */
 const tightLength = 8;
 
 function addChange(index: KeyIndex, { main, sub }: Revision, tombstone: 0 | 1): void {
@@ -73,7 +77,7 @@ function addChange(index: KeyIndex, { main, sub }: Revision, tombstone: 0 | 1): 
     last < 0 ||
     (changes[last] as number) < main ||
     (changes[last] === main && (changes[last + 1] as number) >> 1 < sub);
-  assert(ascends, 'revisions of a key ascend');
+  assert(ascends, 'the revisions of a key must ascend');
   const mark = 2 * sub + tombstone;
   if (changes.length === 0) index.changes = [main, mark];
   else if (changes.length < tightLength) index.changes = changes.concat(main, mark);
@@ -83,7 +87,7 @@ function addChange(index: KeyIndex, { main, sub }: Revision, tombstone: 0 | 1): 
 /** Position of the newest change with main <= atRevision; -1 if there is none. */
 function newestAt(changes: readonly number[], atRevision: number): number {
   const last = changes.length - 2;
-  // Most reads are of the present.
+  // Fast path: most reads are at the current revision.
   if (last < 0 || (changes[last] as number) <= atRevision) return last;
   let low = 0;
   let high = last / 2;
@@ -111,9 +115,9 @@ export function findRevision(index: KeyIndex, atRevision: number): Revision | un
 }
 
 /**
- * Whether a compaction at `compactRevision` keeps this change. It keeps every change after it, and what a read at it finds; and a
- * tombstone at that very revision, because a watch may start there. An older tombstone goes: one below `tombstonesFrom`, which
- * differs from `compactRevision` only with a planted bug.
+ * Whether a compaction at `compactRevision` keeps this change. It keeps all later changes, the change that a
+ * read at `compactRevision` finds, and a tombstone at exactly that revision. Tombstones below
+ * `tombstonesFrom` are dropped; it differs from `compactRevision` only with an injected bug.
  */
 export function keeps(
   index: KeyIndex,
@@ -134,7 +138,7 @@ function firstKept(changes: readonly number[], compactRevision: number, tombston
   return gone ? newest + 2 : newest;
 }
 
-/** Forgets what a compaction drops (see `keeps`). Returns whether nothing is left, so that the key can leave the index. */
+/** Drops the changes that a compaction does not keep (see `keeps`). Returns true if none are left. */
 export function compactKeyIndex(
   index: KeyIndex,
   compactRevision: number,
@@ -145,15 +149,15 @@ export function compactKeyIndex(
   return index.changes.length === 0;
 }
 
-/** One life of a key: from the put that created it to its tombstone (etcd: generation). */
+/** A key's history from the put that created it to its tombstone (etcd: generation). */
 export interface Generation {
-  /** What is stored of it, oldest first; a compaction has dropped those before. The tombstone is the last. */
+  /** The revisions that are not compacted, oldest first. A tombstone comes last. */
   readonly revisions: readonly Revision[];
-  /** The last of them is a tombstone: the key did not exist any more. */
+  /** Whether the last revision is a tombstone. */
   readonly ended: boolean;
 }
 
-/** A key's history as generations, oldest first. Built anew with each call: it is for showing the store, not for reads. */
+/** A key's generations, oldest first. Rebuilt on each call, so use it for inspection and not for reads. */
 export function generationsOf({ changes }: Readonly<KeyIndex>): Generation[] {
   const generations: Generation[] = [];
   let revisions: Revision[] = [];
@@ -173,7 +177,7 @@ const lowest = '' as ByteString;
 /** All keys with a stored revision, deleted ones included, in byte order. */
 export class TreeIndex {
   private readonly keys = new SortedMap<ByteString, KeyIndex>();
-  /** The same by hash, for single keys: comparing strings from the root of a large tree down costs microseconds. */
+  /** A hash index over the same keys. A point lookup in a large sorted tree costs microseconds. */
   private readonly byKey = new Map<ByteString, KeyIndex>();
 
   /** Number of keys, deleted ones included. */
@@ -195,8 +199,8 @@ export class TreeIndex {
   }
 
   /**
-   * The same for many keys in any order, which can be found at once but visited only after `sortKeys`: a million keys take a third
-   * of the time.
+   * Like `insert`, but about three times faster for bulk loads. The key can be found immediately, but is
+   * visited only after `sortKeys`.
    */
   insertUnsorted(key: ByteString): KeyIndex {
     const index = newKeyIndex();
@@ -205,14 +209,14 @@ export class TreeIndex {
   }
 
   sortKeys(): void {
-    assert(this.keys.size === 0, 'keys are sorted once, before others are inserted');
+    assert(this.keys.size === 0, 'sortKeys() must be called once, before insert()');
     const entries = [...this.byKey].sort(([a], [b]) => compareStrings(a, b));
     for (const [key, index] of entries) this.keys.set(key, index);
   }
 
   /**
-   * Visits the keys of the range that existed at the revision, ascending, with where their pair is stored. The visitor
-   * returns false to stop; it must not change the index.
+   * Visits the keys in the range that existed at `atRevision`, in order, with the revision of each pair. The
+   * visitor returns false to stop, and must not change the index.
    */
   visit(
     range: KeyRange,
@@ -231,7 +235,10 @@ export class TreeIndex {
     });
   }
 
-  /** Visits every key with a stored revision, ascending. The visitor returns false to stop; it must not change the index. */
+  /**
+   * Visits every key with a stored revision, ascending. The visitor returns false to stop; it must not change
+   * the index.
+   */
   visitAll(visitor: (key: ByteString, index: KeyIndex) => boolean): void {
     this.keys.visit(lowest, undefined, (index, key) => visitor(key, index));
   }
@@ -254,7 +261,7 @@ export class TreeIndex {
     return found;
   }
 
-  /** Forgets what a compaction drops (see `keeps`), and keys of which nothing is left. */
+  /** Drops the changes that a compaction does not keep (see `keeps`), and keys with no changes left. */
   compact(compactRevision: number, tombstonesFrom = compactRevision): void {
     const emptied: ByteString[] = [];
     this.keys.visit(lowest, undefined, (index, key) => {

@@ -1,14 +1,14 @@
 /**
- * From a database to a store: at a start, and when a snapshot brings another database.
+ * Rebuilds the in-memory store from a backend, at startup or after a snapshot.
  *
- * The entries are read in the order of their revisions, and each is added to the index as if it happened now. What an interrupted
- * compaction leaves has to be understood as well. A key was put at 2 and deleted at 5, and the process ended halfway through a
- * compaction at 5:
+ * Entries are replayed into the index in revision order. The replay must also handle an interrupted
+ * compaction. Suppose a key was put at 2 and deleted at 5, and the process crashed during a compaction at 5:
  *
- *     entries left   5†               the put is gone, its tombstone is not
- *     scheduled 5    finished none    so the revision is at least 5, and the compaction begins again
+ *     entries left   5†               the put is deleted, but its tombstone remains
+ *     scheduled 5    finished none    so the revision is at least 5, and the compaction restarts
  *
- * The tombstone belongs to the key although nothing before it is known: a watch from 5 on has to see it (etcd issue 19179).
+ * The tombstone must be indexed although no put precedes it, because a watch from 5 must see it (etcd issue
+ * 19179).
  */
 import type { ByteString } from '../../base/bytes.ts';
 import type { BugSwitches } from '../../bugs.ts';
@@ -31,13 +31,13 @@ import { type CompactionSite, type LeaseAttachments, newStoreState, type StoreSt
 import { addPut, addTombstone, isLive } from './key_index.ts';
 
 /**
- * Builds the state from what a backend holds, in one pass over the revisions in order. A compaction that was requested and did not
- * finish is planned again. Throws MvccError.
+ * Builds the state in one pass over the backend's revisions, and requeues an unfinished compaction. Throws
+ * MvccError.
  */
 export function restoreState(
   backend: Backend,
   leases: LeaseAttachments,
-  pass: Failpoint<CompactionSite>,
+  failpoint: Failpoint<CompactionSite>,
   bugs: BugSwitches,
   cacheBytesMax: number,
 ): StoreState {
@@ -45,7 +45,7 @@ export function restoreState(
   tx.createBucket(Buckets.key);
   tx.createBucket(Buckets.meta);
   backend.unlock();
-  const state = newStoreState(backend, leases, pass, bugs, cacheBytesMax);
+  const state = newStoreState(backend, leases, failpoint, bugs, cacheBytesMax);
   const view = backend.read();
   const finished = readCompactRevision(view, finishedCompactKey);
   const scheduled = readCompactRevision(view, scheduledCompactKey);
@@ -53,7 +53,7 @@ export function restoreState(
   view.visit(Buckets.key, '' as ByteString, undefined, (key, value) => {
     const record = decodeRecord(key, value);
     const { main, sub } = record.revision;
-    // A put and a tombstone with one revision have two keys.
+    // A put and a tombstone at the same revision have different bucket keys, so duplicates are possible.
     if (compareRevisions(last, record.revision) >= 0)
       throw new MvccError(`revision ${main}.${sub} is there twice`);
     last = record.revision;
@@ -62,7 +62,7 @@ export function restoreState(
   });
   view.end();
   state.index.sortKeys();
-  // A compaction may have removed every revision up to its own, even one that did not finish (etcd issue 17780).
+  // Even an unfinished compaction may have deleted every revision up to its own (etcd issue 17780).
   const known = bugs.has('compaction-forgets-revision') ? finished : Math.max(finished, scheduled);
   state.revision = Math.max(state.revision, known);
   state.finishedCompactRevision = finished;
@@ -70,7 +70,7 @@ export function restoreState(
   if (scheduled > finished) {
     state.compactions.push({ revision: scheduled, previous: finished, resumed: true, progress: null });
   }
-  // Only now is it known which pairs are live, and so which leases their keys are attached to.
+  // Attach keys to leases only now, when it is known which pairs are live.
   state.index.visitLive((key, index) => {
     if (index.lease !== noLease) leases.attach(index.lease, key);
   });
@@ -80,7 +80,8 @@ export function restoreState(
 function restoreRecord(state: StoreState, { revision, tombstone, kv }: RevisionRecord): void {
   const { digest } = state;
   state.revision = revision.main;
-  // A compaction that did not finish may have removed the puts before a tombstone: it still belongs to the key (etcd issue 19179).
+  // An unfinished compaction may have deleted the puts before a tombstone. Index it anyway (etcd issue
+  // 19179).
   const found = state.index.find(kv.key);
   if (found === undefined && tombstone && state.bugs.has('restart-forgets-tombstone')) return;
   const index = found ?? state.index.insertUnsorted(kv.key);
@@ -97,7 +98,7 @@ function restoreRecord(state: StoreState, { revision, tombstone, kv }: RevisionR
   if (kv.version < 1)
     throw new MvccError(`revision ${revision.main}.${revision.sub} puts version ${kv.version}`);
   addPut(index, revision);
-  // A compaction may have removed the puts before this one: the pair itself says when its key was created, and which put it is.
+  // Earlier puts may be compacted, so take the create revision and version from the pair itself.
   index.created = kv.create_revision;
   index.version = kv.version;
   index.lease = kv.lease;

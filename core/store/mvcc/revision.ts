@@ -1,8 +1,8 @@
 /**
- * What the store keeps: pairs, each under the revision at which it was put, and a tombstone for each delete.
+ * The stored data: each put is a pair stored under its revision, and each delete is a tombstone.
  *
- * The history is one bucket of the database, `key`, with an entry for each change. An entry is never overwritten; only a compaction removes
- * some. A put of a, a transaction that puts a and b, and a delete of b leave:
+ * The history is the backend's `key` bucket, with one entry per change. Entries are never overwritten, and
+ * only compaction deletes them. A put of a, a transaction that puts a and b, and a delete of b produce:
  *
  *     entry    pair                                      stored under
  *     2.0      a, created at 2, changed at 2, version 1  BE64(2) '_' BE64(0)
@@ -10,8 +10,8 @@
  *     3.1      b, created at 3, changed at 3, version 1  BE64(3) '_' BE64(1)
  *     4.0      b: a tombstone, the key alone             BE64(4) '_' BE64(0) 't'
  *
- * Members that hold the same have the same hash of it: etcd's of all that is stored, and one of the live pairs that costs next to nothing,
- * so that the simulator can compare the members after every entry they apply.
+ * Two hashes let members compare their data. etcd's HashKV covers all stored entries. The state digest covers
+ * the live pairs and is cheap enough for the simulator to compare after every applied entry.
  */
 import { AssertionError } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromBytes, toHex, toBytes } from '../../base/bytes.ts';
@@ -21,8 +21,8 @@ import { SortedMap } from '../../base/sorted_map.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /**
- * An int64. A bigint because etcd generates lease ids over all 63 bits, and a real member's directory must be read and
- * written back unchanged; revisions, versions and counts never come near 2^53 and are numbers.
+ * An int64. It is a bigint because etcd's lease ids use all 63 bits and must round-trip through a real data
+ * directory. Revisions, versions and counts stay far below 2^53 and are numbers.
  */
 export type LeaseId = bigint;
 
@@ -42,24 +42,24 @@ export interface KeyValue {
   readonly lease: LeaseId;
 }
 
-/** What a delete stores under its revision: the key and nothing else. */
+/** The pair stored for a delete, which has only the key. */
 export function tombstoneOf(key: ByteString): KeyValue {
   return { key, create_revision: 0, mod_revision: 0, version: 0, value: emptyByteString, lease: noLease };
 }
 
 /**
- * One key, or all keys in [low, high); `high` null means no end. A request names them so:
+ * One key, or all keys in [low, high), where a null `high` is unbounded. Requests encode it as:
  *
- *     key   range_end   means
- *     a                 the key a alone
- *     a     c           every key from a on that sorts before c, by bytes
- *     a     \0          every key from a on
+ *     key   range_end   meaning
+ *     a                 only the key a
+ *     a     c           all keys in [a, c), in byte order
+ *     a     \0          all keys >= a
  */
 export type KeyRange =
   | { readonly kind: 'point'; readonly key: ByteString }
   | { readonly kind: 'span'; readonly low: ByteString; readonly high: ByteString | null };
 
-/** The API's way to say it: no end is a single key, and the end "\0" leaves the range open. */
+/** Converts the API's `key` and `range_end`. An empty end means a single key, and "\0" means unbounded. */
 export function keyRange(key: ByteString, rangeEnd?: ByteString): KeyRange {
   if (rangeEnd === undefined || rangeEnd.length === 0) return { kind: 'point', key };
   return { kind: 'span', low: key, high: rangeEnd === '\0' ? null : rangeEnd };
@@ -77,14 +77,14 @@ export function coversAny(range: KeyRange, keys: SortedMap<ByteString, unknown>)
   return key !== undefined && endsBefore(key, range.high);
 }
 
-/** Whether one end of an interval lies before another. Null, no end, comes after every key. */
+/** Whether `a < b`, where null (unbounded) sorts after every key. */
 export function endsBefore(a: ByteString | null, b: ByteString | null): boolean {
   return a !== null && (b === null || a < b);
 }
 
-/** Keys given by ranges that may overlap, however many: each question takes log n. */
+/** A set of keys built from possibly overlapping ranges. A lookup takes O(log n). */
 export class KeySet {
-  /** Intervals with gaps between them: where each begins, and its end. */
+  /** Disjoint, non-adjacent intervals, as a map from start to end. */
   private readonly parts = new SortedMap<ByteString, ByteString | null>();
 
   get size(): number {
@@ -96,7 +96,7 @@ export class KeySet {
     if (high !== null && high <= low) return;
     const before = this.parts.floor(low);
     if (before !== undefined && !endsBefore(before[1], low)) low = before[0];
-    // Each part that it touches becomes a part of it, and is never met again.
+    // Merge every interval that overlaps or touches the new one.
     for (let next = this.parts.ceiling(low); next !== undefined; next = this.parts.ceiling(low)) {
       if (endsBefore(high, next[0])) break;
       if (endsBefore(high, next[1])) high = next[1];
@@ -110,7 +110,7 @@ export class KeySet {
     return part !== undefined && endsBefore(key, part[1]);
   }
 
-  /** Apart from each other, ascending. */
+  /** The disjoint ranges, ascending. */
   ranges(): readonly KeyRange[] {
     const ranges: KeyRange[] = [];
     this.parts.visit(emptyByteString, undefined, (high, low) => {
@@ -135,7 +135,7 @@ export function encodeKeyValue(writer: ProtobufWriter, kv: KeyValue): void {
   writeLease(writer, 6, kv.lease);
 }
 
-/** Throws ProtobufError on bytes that are no KeyValue. */
+/** Throws ProtobufError on invalid input. */
 export function decodeKeyValue(reader: ProtobufReader): KeyValue {
   let key = emptyByteString;
   let create_revision = 0;
@@ -155,7 +155,7 @@ export function decodeKeyValue(reader: ProtobufReader): KeyValue {
   return { key, create_revision, mod_revision, version, value, lease };
 }
 
-/** The key alone, which is the first field. Throws ProtobufError. */
+/** Decodes only the key, which is the first field. Throws ProtobufError. */
 export function decodeKey(bytes: Uint8Array): ByteString {
   const reader = new ProtobufReader(bytes);
   while (reader.next()) {
@@ -189,8 +189,8 @@ export function readLease(reader: ProtobufReader): LeaseId {
 // --- revisions
 
 /**
- * One change to the store: `main` counts transactions that changed something, `sub` the changes within one. Clients see
- * only `main`.
+ * One change to the store: `main` counts transactions that changed something, `sub` the changes within one.
+ * Clients see only `main`.
  */
 export interface Revision {
   readonly main: number;
@@ -207,26 +207,30 @@ export interface StoredRevision {
 /** A new store's revision; the first change gets 2. */
 export const firstRevision = 1;
 
-/** Before the first compaction. */
+/** The compact revision before the first compaction. */
 export const notCompacted = -1;
 
 export function compareRevisions(a: Revision, b: Revision): number {
   return a.main - b.main || a.sub - b.sub;
 }
 
-/** Bytes of a revision as a key of etcd's `key` bucket: BE64(main) '_' BE64(sub), then 't' for a tombstone. */
+/**
+ * Bytes of a revision as a key of etcd's `key` bucket: BE64(main) '_' BE64(sub), then 't' for a tombstone.
+ */
 const revisionBytes = 17;
 const separator = 0x5f;
 const tombstoneMark = 0x74;
 const twoTo32 = 0x1_0000_0000;
 
-/** Keys sort as revisions do, because both numbers are big-endian and not negative. */
+/**
+ * Encodes a revision as a bucket key. Both numbers are unsigned big-endian, so keys sort in revision order.
+ */
 export function revisionKey({ main, sub }: Revision, tombstone = false): ByteString {
   if (!Number.isSafeInteger(main) || main < 0 || !Number.isSafeInteger(sub) || sub < 0)
     throw new AssertionError(`revision: expected 0 to 2^53 - 1, got ${main} and ${sub}`);
   const mainHigh = Math.floor(main / twoTo32);
   const subHigh = Math.floor(sub / twoTo32);
-  // One call: strings that are put together are trees in V8 until somebody compares them.
+  // A single call, because V8 keeps concatenated strings as ropes until they are compared.
   const key = String.fromCharCode(
     mainHigh >>> 24,
     (mainHigh >>> 16) & 255,
@@ -249,7 +253,7 @@ export function revisionKey({ main, sub }: Revision, tombstone = false): ByteStr
   return (tombstone ? `${key}t` : key) as ByteString;
 }
 
-/** Throws RangeError on a string that is no such key. */
+/** Throws RangeError if `key` is not a valid revision key. */
 export function parseRevisionKey(key: ByteString): StoredRevision {
   const tombstone = key.length === revisionBytes + 1;
   const wellFormed =
@@ -259,12 +263,12 @@ export function parseRevisionKey(key: ByteString): StoredRevision {
   return { revision: { main: readUint64(key, 0), sub: readUint64(key, 9) }, tombstone };
 }
 
-/** The same as bytes. */
+/** Like `revisionKey`, but returns a Uint8Array. */
 export function encodeRevision(revision: Revision, tombstone: boolean): Uint8Array {
   return toBytes(revisionKey(revision, tombstone));
 }
 
-/** Throws RangeError on bytes that are no such key. */
+/** Throws RangeError if `bytes` is not a valid revision key. */
 export function decodeRevision(bytes: Uint8Array): StoredRevision {
   return parseRevisionKey(fromBytes(bytes));
 }
@@ -276,10 +280,10 @@ function readUint64(key: ByteString, at: number): number {
   return value;
 }
 
-/** What one change stored. Immutable. */
+/** One stored change. Immutable. */
 export interface RevisionRecord {
   readonly revision: Revision;
-  /** True: the key was deleted; `kv` holds the key alone. */
+  /** True if the key was deleted. `kv` then holds only the key. */
   readonly tombstone: boolean;
   readonly kv: KeyValue;
 }
@@ -295,7 +299,7 @@ export function decodeRecord(key: ByteString, value: Uint8Array): RevisionRecord
   }
 }
 
-/** A database whose `key` or `meta` bucket is not what etcd writes. */
+/** Thrown when the `key` or `meta` bucket is corrupt. */
 export class MvccError extends Error {
   override readonly name = 'MvccError';
 
@@ -306,19 +310,19 @@ export class MvccError extends Error {
 
 // --- comparing members
 
-/** Two members with the same `compactRevision` and `revision` in it must have the same `hash`. */
+/** Members with the same `compactRevision` and `revision` must have the same `hash`. */
 export interface KvHash {
   readonly hash: number;
-  /** The last compaction, of which the hash leaves out what it removes; -1 if there was none. */
+  /** The last compact revision, or -1. Entries that this compaction deletes are not hashed. */
   readonly compactRevision: number;
-  /** The newest revision in it. */
+  /** The newest revision included in the hash. */
   readonly revision: number;
 }
 
 /**
- * etcd's HashKV: CRC-32C over the bucket's name, then over the stored keys and values with main <= revision, in order and as the
- * bytes etcd stores. Up to the last compaction only the pairs that a read at `revision` finds count, so that the hash does not
- * depend on how far the removals are.
+ * etcd's HashKV: CRC-32C over the bucket name, then over the raw keys and values with main <= revision, in
+ * order. At or below the compact revision, only pairs visible at `revision` are hashed, so the result does
+ * not depend on the compaction's progress.
  */
 export class KvHasher {
   private hash = crc32c(0, toBytes(Buckets.key));
@@ -330,7 +334,10 @@ export class KvHasher {
     this.revision = revision;
   }
 
-  /** Adds the next entry of the bucket. `survives`: whether an entry from before the compaction counts. */
+  /**
+   * Adds the bucket's next entry. `survives` returns whether to hash an entry at or below the compact
+   * revision.
+   */
   add(
     key: ByteString,
     value: Uint8Array,
@@ -348,10 +355,9 @@ export class KvHasher {
 }
 
 /**
- * A fingerprint of the live keys that is kept up to date in constant time per change: the sum, modulo 2^32 in two lanes, of
- * the hashes of every pair that exists now. A sum does not depend on the order, and a pair carries its revisions and version,
- * so two members at the same revision with different digests have different state. It can be built again from the keys
- * alone, whatever was compacted.
+ * A fingerprint of the live pairs, updated in constant time per change. It is the sum of their hashes, in two
+ * 32-bit lanes. The sum is independent of order and of compaction, and can be rebuilt from the live pairs.
+ * Two members at the same revision with different digests have diverged.
  */
 export interface StateDigest {
   /** Unsigned 32-bit numbers. */
@@ -388,7 +394,7 @@ function addLease(hash: { low: number; high: number }, lease: LeaseId): void {
   addWord(hash, Number(BigInt.asIntN(32, lease >> 32n)));
 }
 
-// FNV-1a's step with two different primes; the length goes in too, so that text can't run over into its neighbour.
+// FNV-1a steps with two different primes. The length is hashed too, to keep adjacent fields distinct.
 function addText(hash: { low: number; high: number }, text: string): void {
   let { low, high } = hash;
   for (let i = 0; i < text.length; i++) {
@@ -414,7 +420,7 @@ function addWord(hash: { low: number; high: number }, word: number): void {
   hash.high = high ^ (high >>> 15);
 }
 
-// Spreads the last bytes over all bits before hashes are added up.
+// Final avalanche step, so that the last bytes affect all bits before hashes are summed.
 function finish(hash: number): number {
   let mixed = hash ^ (hash >>> 16);
   mixed = Math.imul(mixed, 0x85ebca6b);
@@ -423,7 +429,7 @@ function finish(hash: number): number {
   return mixed ^ (mixed >>> 16);
 }
 
-/** The hash is two 32-bit numbers, of any sign. */
+/** Adds a pair's hash, given as two 32-bit integers of either sign. */
 export function addPair(digest: StateDigest, low: number, high: number): void {
   digest.low = (digest.low + low) >>> 0;
   digest.high = (digest.high + high) >>> 0;
@@ -434,7 +440,7 @@ export function removePair(digest: StateDigest, low: number, high: number): void
   digest.high = (digest.high - high) >>> 0;
 }
 
-/** Both lanes in one safe integer: all of the low one and 21 bits of the high one. */
+/** Packs the low lane and 21 bits of the high lane into one safe integer. */
 export function digestNumber(digest: StateDigest): number {
   return (digest.high >>> 11) * twoTo32 + digest.low;
 }

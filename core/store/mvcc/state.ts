@@ -1,9 +1,10 @@
 /**
- * What the store holds in memory, and how a read finds its pairs.
+ * The store's in-memory state, and the read path.
  *
- * The pairs are in the database; the index says at which revisions each key was changed. A read at a revision asks it for the keys of its
- * range that existed then and for the revision of each one's newest change. The pair that this change stored is in the cache, or else in
- * the database under that revision. So the past is read as the present is, and no write changes what a read of it finds.
+ * The index records the revisions at which each key changed. A read at revision r asks the index for the keys
+ * in its range that existed at r, and for each key's newest change <= r. It then fetches that pair from the
+ * cache or the backend. Historical and current reads work the same way, and later writes never change a
+ * read's result.
  */
 import { assertDefined, fail } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
@@ -11,7 +12,7 @@ import { ProtobufReader } from '../../base/protobuf.ts';
 import type { BugSwitches } from '../../bugs.ts';
 import { pairCacheBytesMax } from '../../limits.ts';
 import type { Failpoint } from '../../ports.ts';
-import type { Backend, BatchTx, Reading, ReadView as BackendView } from '../../storage/backend/backend.ts';
+import type { Backend, BatchTx, BackendReader, ReadView as BackendView } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 import {
   decodeKeyValue,
@@ -29,40 +30,40 @@ import {
 } from './revision.ts';
 import { type KeyIndex, TreeIndex } from './key_index.ts';
 
-/** What the store and its parts share. */
+/** State shared by the store's components. */
 export interface StoreState {
   readonly backend: Backend;
   readonly leases: LeaseAttachments;
-  readonly pass: Failpoint<CompactionSite>;
+  readonly failpoint: Failpoint<CompactionSite>;
   readonly bugs: BugSwitches;
-  /** The last finished write transaction that changed something. */
+  /** Revision of the last finished write transaction that changed something. */
   revision: number;
-  /** Older revisions can't be read, this one can. */
+  /** The oldest readable revision. */
   compactRevision: number;
-  /** The last compaction whose removals are done; below `compactRevision` while there is work left. */
+  /** The last compaction whose deletions are finished. Below `compactRevision` while one is in progress. */
   finishedCompactRevision: number;
   readonly index: TreeIndex;
   readonly pairs: PairCache;
   readonly digest: StateDigest;
-  /** Compactions with removals to do, in the order in which they were requested. */
+  /** Unfinished compactions, oldest first. */
   readonly compactions: Compaction[];
-  /** Of the latest finished compactions, oldest first. */
+  /** Hashes of the most recent finished compactions, oldest first. */
   readonly compactionHashes: KvHash[];
-  /** The open write transaction's, null if there is none. */
+  /** The backend batch of the open write transaction, or null. */
   batch: BatchTx | null;
 }
 
 export function newStoreState(
   backend: Backend,
   leases: LeaseAttachments,
-  pass: Failpoint<CompactionSite>,
+  failpoint: Failpoint<CompactionSite>,
   bugs: BugSwitches,
   cacheBytesMax: number,
 ): StoreState {
   return {
     backend,
     leases,
-    pass,
+    failpoint,
     bugs,
     revision: firstRevision,
     compactRevision: notCompacted,
@@ -77,10 +78,11 @@ export function newStoreState(
 }
 
 /**
- * Learns which keys are attached to which lease: the lessor. A put detaches the key from the lease of the pair before, even if it is
- * the same one, and attaches it to its own; a delete detaches. Opening and restoring a store attach every live pair that has a
- * lease, in key order, so the leases must be there before; one that is not, as after a revoke that the store did not see, is to
- * be ignored.
+ * Callbacks that tell the lessor which keys are attached to which lease.
+ *
+ * A put detaches the key from its previous lease, even if it is the same one, and attaches it to the new
+ * lease. A delete detaches it. Opening or restoring a store attaches all live leased keys in key order, so
+ * the leases must be loaded first. Implementations must ignore unknown leases.
  */
 export interface LeaseAttachments {
   attach(lease: LeaseId, key: ByteString): void;
@@ -89,26 +91,28 @@ export interface LeaseAttachments {
 
 export const noAttachments: LeaseAttachments = { attach: () => {}, detach: () => {} };
 
-/** Removals that are to be done, or under way. */
+/** A compaction that is queued or in progress. */
 export interface Compaction {
   readonly revision: number;
-  /** The compaction before, whose removals are done when this one's begin. */
+  /** The previous compact revision. That compaction finishes before this one starts. */
   readonly previous: number;
-  /** A member that ended had begun with it: what it removed is not there to be hashed any more. */
+  /**
+   * True if it was resumed after a restart. Some entries may be deleted already, so its hash is not recorded.
+   */
   readonly resumed: boolean;
   /** Null until the first step. */
   progress: CompactionProgress | null;
 }
 
 export interface CompactionProgress {
-  /** The first entry that was not looked at. */
+  /** The key at which the next scan starts. */
   next: ByteString;
   readonly hasher: KvHasher;
-  /** Keys exist at the compaction's revision. */
+  /** Whether any key exists at the compact revision. */
   readonly keysExist: boolean;
 }
 
-/** Places in a compaction at which a process may be ended, named as in etcd, in their order. */
+/** The compaction failpoints, in order and with etcd's names. */
 export const compactionSites = [
   'compactBeforeCommitScheduledCompact',
   'compactAfterCommitScheduledCompact',
@@ -122,42 +126,42 @@ export type CompactionSite = (typeof compactionSites)[number];
 
 // --- reading
 
-/** Something that can be read: the store, or a write transaction that sees its own changes. */
+/** A readable view: the store, or a write transaction that sees its own changes. */
 export interface ReadView {
-  /** What a read without a revision sees. In a write transaction it moves on by one with the first change. */
+  /** The revision that a read sees by default. In a write transaction, the first change increments it. */
   readonly currentRevision: number;
-  /** The last compaction; -1 if there was none. Older revisions can't be read, this one can. */
+  /** The oldest readable revision, or -1 if the store was never compacted. */
   readonly compactRevision: number;
   range(range: KeyRange, options?: RangeOptions): RangeResult;
 }
 
 export interface RangeOptions {
-  /** Reads as of this revision; 0 or less, or absent, means now. Must be readable: see `checkRevision`. */
+  /** The revision to read at; absent or <= 0 means current. It must be readable: see `checkRevision`. */
   readonly revision?: number;
   /** Largest number of pairs returned; 0 or absent means all. */
   readonly limit?: number;
-  /** True: count only, `kvs` stays empty. */
+  /** If true, only counts the keys and leaves `kvs` empty. */
   readonly countOnly?: boolean;
 }
 
 export interface RangeResult {
   /** Ascending by key. */
   readonly kvs: KeyValue[];
-  /** Keys in the range, whatever the limit. */
+  /** Number of keys in the range, regardless of the limit. */
   readonly count: number;
-  /** The view's present revision, even for a read of an older one. */
+  /** The view's current revision, even for a historical read. */
   readonly revision: number;
 }
 
 export type RevisionError = 'compacted' | 'future';
 
-/** Why a revision can't be read, or null. 0 and below stand for now. */
+/** Returns why a revision is unreadable, or null. A revision <= 0 means the current one. */
 export function checkRevision(view: ReadView, revision: number): RevisionError | null {
   if (revision > view.currentRevision) return 'future';
   return revision > 0 && revision < view.compactRevision ? 'compacted' : null;
 }
 
-/** Reads the state as a view that stands at `view.currentRevision`. */
+/** Reads a range, treating `view.currentRevision` as the current revision. */
 export function readRange(
   state: StoreState,
   view: ReadView,
@@ -182,8 +186,8 @@ export function readRange(
 }
 
 /**
- * Finds the pairs of indexed revisions, in the cache or else in the backend: through the open write transaction, or through a
- * read transaction that starts with the first pair that needs it. Must be ended.
+ * Fetches pairs from the cache or the backend. It uses the open write transaction if there is one, and
+ * otherwise opens a read transaction on the first cache miss. The caller must call `end`.
  */
 class PairReader {
   private readonly state: StoreState;
@@ -203,7 +207,7 @@ class PairReader {
     return kv;
   }
 
-  private reading(): Reading {
+  private reading(): BackendReader {
     if (this.state.batch !== null) return this.state.batch;
     this.view ??= this.state.backend.read();
     return this.view;
@@ -215,13 +219,13 @@ class PairReader {
 }
 
 /**
- * Keeps decoded pairs, one per key, the newest that was read or written; the pair hangs on the key's index, so that a range
- * finds it without a search. Above the bound the pairs go in the order in which their keys came: first in, first out.
+ * Caches the newest decoded pair of each key. The pair is stored on the key's index entry, so a range needs
+ * no extra lookup. Above `bytesMax`, keys are evicted in FIFO order.
  */
 export class PairCache {
   private readonly bytesMax: number;
   private bytes = 0;
-  /** Keys with a cached pair, oldest first from `head` on. */
+  /** FIFO queue of keys with a cached pair, starting at `head`. */
   private queue: KeyIndex[] = [];
   private head = 0;
 
@@ -229,10 +233,10 @@ export class PairCache {
     this.bytesMax = bytesMax;
   }
 
-  /** The pair that the key's change at this revision stored, which the index still has. */
+  /** The cached pair for this revision, if any. The revision must come from the key's index. */
   get(index: KeyIndex, revision: Revision): KeyValue | undefined {
     const { cached } = index;
-    // Of several changes in one transaction only the last can be read.
+    // Comparing `main` is enough, because only a key's last change in a transaction is readable.
     return cached !== null && cached.mod_revision === revision.main ? cached : undefined;
   }
 
@@ -256,7 +260,7 @@ export class PairCache {
   }
 }
 
-/** What a pair takes besides its key and value, roughly. */
+/** Approximate memory overhead per cached pair. */
 const pairOverheadBytes = 100;
 
 function bytesOf(kv: KeyValue): number {

@@ -1,15 +1,16 @@
 /**
- * The multi-version key-value store (etcd: mvcc), and its only way to change: a write transaction.
+ * The multi-version key-value store (etcd: mvcc) and its write transactions.
  *
- * All changes of a transaction share one revision, and are numbered within it. With the store at revision 6:
+ * All changes in a transaction share one main revision and have consecutive sub revisions. With the store at
+ * revision 6:
  *
- *     write()    takes the database's lock for an apply
- *     put a      is stored under 7.0; reads through the transaction see it
- *     delete b   is stored under 7.1
- *     end()      the store is at 7; watchers are told of both changes together
+ *     write()    takes the backend's apply lock
+ *     put a      stored under 7.0; reads through the transaction see it
+ *     delete b   stored under 7.1
+ *     end()      the store is at 7; watchers get both changes together
  *
- * A commit of the database never falls between write() and end(), so after a crash all of a revision is there or nothing of it. Nothing can
- * be taken back within a transaction: whoever applies a request finds out first whether all of it can be done.
+ * The backend never commits between write() and end(), so a revision survives a crash entirely or not at all.
+ * There is no rollback: the caller must validate the whole request before it writes.
  */
 import { assert } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
@@ -67,14 +68,17 @@ import {
   type TreeIndex,
 } from './key_index.ts';
 
-/** Gets the changes of one write transaction, in order. */
+/** Receives the changes of one write transaction, in order. */
 type WriteListener = (revision: number, changes: readonly RevisionRecord[]) => void;
 
-/** Every revision of every key since the last compaction can be read. The pairs are in the backend; where they are is in memory. */
+/**
+ * Serves reads at any revision since the last compaction. Pairs are in the backend and the index is in
+ * memory.
+ */
 export class MvccStore implements ReadView {
   /**
-   * Called at the end of each write transaction that changed something, when the store stands at the new revision and can be read,
-   * and before anything else can happen. It must not write.
+   * Called synchronously at the end of each write transaction that changed something. The store is then
+   * readable at the new revision. The listener must not write.
    */
   onWrite: WriteListener | null = null;
   private readonly leases: LeaseAttachments;
@@ -84,16 +88,16 @@ export class MvccStore implements ReadView {
   private constructor(
     backend: Backend,
     leases: LeaseAttachments,
-    pass: Failpoint<CompactionSite>,
+    failpoint: Failpoint<CompactionSite>,
     bugs: BugSwitches,
     cacheBytesMax: number,
   ) {
     this.leases = leases;
     this.cacheBytesMax = cacheBytesMax;
-    this.state = restoreState(backend, leases, pass, bugs, cacheBytesMax);
+    this.state = restoreState(backend, leases, failpoint, bugs, cacheBytesMax);
   }
 
-  /** Takes over what the backend holds. Throws MvccError. */
+  /** Opens the store on the backend's existing data. Throws MvccError. */
   static open(
     backend: Backend,
     leases: LeaseAttachments = noAttachments,
@@ -104,11 +108,11 @@ export class MvccStore implements ReadView {
     return new MvccStore(backend, leases, failpoint, bugs, cacheBytesMax);
   }
 
-  /** Replaces everything by what another backend holds: a snapshot was received. Throws MvccError. */
+  /** Replaces the state with another backend's data, after a snapshot was received. Throws MvccError. */
   restore(backend: Backend): void {
-    assert(this.state.batch === null, 'no restore within a write transaction');
-    const { pass, bugs } = this.state;
-    this.state = restoreState(backend, this.leases, pass, bugs, this.cacheBytesMax);
+    assert(this.state.batch === null, 'cannot restore inside a write transaction');
+    const { failpoint, bugs } = this.state;
+    this.state = restoreState(backend, this.leases, failpoint, bugs, this.cacheBytesMax);
   }
 
   get currentRevision(): number {
@@ -133,8 +137,8 @@ export class MvccStore implements ReadView {
   }
 
   /**
-   * Visits the changes with lowMain <= main < highMain in order; lowMain must be readable. The visitor returns false to stop, and
-   * must not write.
+   * Visits the changes with lowMain <= main < highMain in order; lowMain must be readable. The visitor
+   * returns false to stop, and must not write.
    */
   visitChanges(lowMain: number, highMain: number, visitor: (record: RevisionRecord) => boolean): void {
     this.checkNotWriting();
@@ -146,48 +150,57 @@ export class MvccStore implements ReadView {
   }
 
   /**
-   * For showing the store: the generations of every key that something is stored of, deleted ones included, in byte order. The visitor
-   * returns false to stop.
+   * For inspection: visits the generations of every indexed key, including deleted ones, in byte order. The
+   * visitor returns false to stop.
    */
   visitHistories(visitor: (key: ByteString, generations: readonly Generation[]) => boolean): void {
     this.state.index.visitAll((key, index) => visitor(key, generationsOf(index)));
   }
 
-  /** How many keys something is stored of, deleted ones included. */
+  /** Number of indexed keys, including deleted ones. */
   get keyCount(): number {
     return this.state.index.size;
   }
 
   private checkNotWriting(): void {
-    assert(this.state.batch === null, 'reads go through the open write transaction');
+    assert(this.state.batch === null, 'reads must go through the open write transaction');
   }
 
   // --- writing
 
-  /** Starts a write transaction: takes the batch lock for an apply. There is at most one, and `end()` must be called on it. */
+  /**
+   * Starts a write transaction and takes the backend's apply lock. Only one may be open. The caller must call
+   * `end()`.
+   */
   write(): WriteTxn {
     return new WriteTxn(this.state, (revision, changes) => this.onWrite?.(revision, changes));
   }
 
   /**
-   * Makes older revisions unreadable at once; `compactStep` removes what no read can reach. What a compaction leaves does not
-   * depend on how many were done before. Returns why not, or null.
+   * Makes older revisions unreadable immediately; `compactStep` deletes them later. The result does not
+   * depend on earlier compactions. Returns an error, or null on success.
    */
   compact(revision: number): RevisionError | null {
     return scheduleCompaction(this.state, revision);
   }
 
-  /** There are removals to do: call `compactStep` every `compactionPauseMs`. Can be true for a store just opened or restored. */
+  /**
+   * True while deletions are pending, which is possible right after opening or restoring. Call `compactStep`
+   * every `compactionPauseMs` until it is false.
+   */
   get compacting(): boolean {
     return this.state.compactions.length > 0;
   }
 
-  /** Does the next part of the removals, which looks at so many stored revisions. Returns whether there is more. */
+  /**
+   * Runs one compaction batch of at most `revisionsMax` stored revisions. Returns whether there is more to
+   * do.
+   */
   compactStep(revisionsMax: number = compactionBatchLimit): boolean {
     return compactStep(this.state, revisionsMax);
   }
 
-  /** The last compaction whose removals are done; -1 if there was none. */
+  /** The last compaction whose deletions are finished, or -1. */
   get finishedCompactRevision(): number {
     return this.state.finishedCompactRevision;
   }
@@ -195,14 +208,17 @@ export class MvccStore implements ReadView {
   // --- comparing members
 
   /**
-   * Fingerprint of the present state, in constant time, from 0 to 2^53 - 1: members at the same revision must have the same.
-   * See StateDigest.
+   * Constant-time fingerprint of the current state, from 0 to 2^53 - 1. It must be equal on members at the
+   * same revision. See StateDigest.
    */
   get digest(): number {
     return digestNumber(this.state.digest);
   }
 
-  /** etcd's HashKV up to and including a readable revision (0: now, below: nothing); it reads all that is stored. */
+  /**
+   * etcd's HashKV up to and including a readable revision. 0 means current; a negative revision hashes no
+   * entries. It scans the whole history.
+   */
   hashKv(revision = 0): KvHash {
     this.checkNotWriting();
     assert(checkRevision(this, revision) === null, `hashKv: revision ${revision} can't be read`);
@@ -210,29 +226,29 @@ export class MvccStore implements ReadView {
     return hashKv(backend, index, this.compactRevision, revision === 0 ? this.currentRevision : revision);
   }
 
-  /** HashKV as it was just before each of the latest `compactionHashesKept` compactions, oldest first. */
+  /** The HashKV just before each of the last `compactionHashesKept` compactions, oldest first. */
   get compactionHashes(): readonly KvHash[] {
     return this.state.compactionHashes;
   }
 }
 
 /**
- * Changes that share one revision. They take effect at once for reads through the transaction, and for the store with
- * `end()`; there is no way back, so whatever may fail is checked before. Without a change the revision stays. It holds the
- * backend's batch lock from its beginning to its end, so that a commit has all of it or nothing.
+ * A set of changes that share one revision. Reads through the transaction see them immediately, and the store
+ * sees them after `end()`. There is no rollback. A transaction without changes does not increment the
+ * revision. It holds the backend's batch lock throughout, so a commit includes all of it or none.
  */
 export class WriteTxn implements ReadView {
-  /** The changes so far, in order; their position is their sub revision. */
+  /** The changes so far. A change's array index is its sub revision. */
   readonly changes: RevisionRecord[] = [];
   readonly compactRevision: number;
-  /** The backend's transaction, for what has to be saved together with the changes. */
+  /** The backend transaction, for data that must be saved atomically with the changes. */
   readonly batch: BatchTx;
   private readonly state: StoreState;
   private readonly notify: WriteListener;
   private ended = false;
 
   constructor(state: StoreState, notify: WriteListener) {
-    assert(state.batch === null, 'one write transaction at a time');
+    assert(state.batch === null, 'only one write transaction may be open');
     this.batch = state.backend.lockForApply();
     state.batch = this.batch;
     this.state = state;
@@ -292,7 +308,7 @@ export class WriteTxn implements ReadView {
   private delete(key: ByteString, index: KeyIndex): void {
     const revision = this.nextRevision();
     const { lease } = index;
-    assert(isLive(index), 'a key to delete exists');
+    assert(isLive(index), 'the key to delete must exist');
     removePair(this.state.digest, index.hashLow, index.hashHigh);
     addTombstone(index, revision);
     index.lease = noLease;
@@ -323,7 +339,7 @@ export class WriteTxn implements ReadView {
   }
 }
 
-/** What a change stores, and where. Nobody may change any of it. */
+/** An encoded change and its bucket key. Shared between members, so it must not be modified. */
 interface Change {
   readonly record: RevisionRecord;
   readonly key: ByteString;
@@ -345,8 +361,9 @@ interface PutChange extends Change {
 const latestPuts: (PutChange | undefined)[] = new Array<undefined>(sharedEntries).fill(undefined);
 
 /**
- * The members of a simulated cluster put the same pairs within moments: whoever puts an equal one has what the first has made. One that differs
- * in anything, by a bug or on a damaged disk, is a change of its own.
+ * Encodes and hashes a put, with a small process-wide cache. The members of a simulated cluster apply the
+ * same puts close together, so they can share the work. Only an identical pair is a cache hit, so a bug or
+ * corrupt disk still shows as divergence.
  */
 function putChange(revision: Revision, kv: KeyValue): PutChange {
   const slot = (revision.main + revision.sub) % sharedEntries;
@@ -369,10 +386,10 @@ function isSamePair(a: KeyValue, b: KeyValue): boolean {
   );
 }
 
-/** Hashes up to and including a readable revision; reads all that is stored. */
+/** Computes HashKV up to and including a readable revision by scanning the history. */
 function hashKv(backend: Backend, index: TreeIndex, compactRevision: number, revision: number): KvHash {
   const hasher = new KvHasher(compactRevision, revision);
-  // With no key left at the revision, etcd counts what the compaction left.
+  // If no key exists at the revision, etcd hashes what the compaction left.
   const foundAt = index.hasKeysAt(revision) ? revision : compactRevision;
   const view = backend.read();
   view.visit(Buckets.key, '' as ByteString, undefined, (key, value) => {

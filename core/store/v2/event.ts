@@ -1,4 +1,4 @@
-/** The answers of the v2 API: what an operation did to which node, or why it was refused. */
+/** Results of the v2 API: events, which describe what an operation did to a node, and errors. */
 import type { ByteString } from '../../base/bytes.ts';
 import {
   formatTime,
@@ -22,34 +22,37 @@ export const v2Actions = [
 ] as const;
 export type V2Action = (typeof v2Actions)[number];
 
-/** A node as an event shows it. */
+/** A node as it appears in an event. */
 export interface NodeView {
   readonly key: ByteString;
-  /** Null for a directory, and where the event is about a node that is gone. */
+  /** Null for a directory or a deleted node. */
   readonly value: ByteString | null;
   readonly dir: boolean;
   /** Nanoseconds since 1970; null if the node does not expire. */
   readonly expirationNs: bigint | null;
-  /** Seconds left when the event was made, rounded up; 0 if the node does not expire. */
+  /** Seconds left when the event was created, rounded up; 0 if the node does not expire. */
   readonly ttlSeconds: number;
-  /** What a listed directory holds, in the order of the keys. */
+  /** The children of a listed directory, sorted by key. */
   readonly nodes: readonly NodeView[];
   readonly modifiedIndex: number;
   readonly createdIndex: number;
 }
 
-/** What an operation did or found. Never changed once it is made: history and watchers share it. */
+/** The result of an operation. Immutable, because the history and watchers share it. */
 export interface V2Event {
   readonly action: V2Action;
   readonly node: NodeView;
   readonly prevNode: NodeView | null;
-  /** The store's index when the event was made, or, for an event out of the history, when the watch began. */
+  /**
+   * The store's index when the event was created. For an event from the history, the index when the watch
+   * began.
+   */
   readonly etcdIndex: number;
-  /** The operation did no more than put off the expiry: watchers don't learn of it. */
+  /** True if the operation only refreshed the TTL. Watchers are not notified of it. */
   readonly refresh: boolean;
 }
 
-/** A node with nothing known but where it is and when it changed. */
+/** A node view with only its key and indexes. */
 export function bareNode(key: ByteString, modifiedIndex: number, createdIndex: number): NodeView {
   return {
     key,
@@ -64,8 +67,8 @@ export function bareNode(key: ByteString, modifiedIndex: number, createdIndex: n
 }
 
 /**
- * The view of a node and of all below it, made from whatever holds them; directories may lie in each other however deep, so nothing here
- * that walks through them calls itself.
+ * Builds the view of a node and its descendants from any tree representation. It is iterative, because
+ * directories can nest arbitrarily deep.
  */
 export function viewTree<From>(
   root: From,
@@ -83,17 +86,17 @@ export function viewTree<From>(
   return whole;
 }
 
-/** The event's own place in the history. */
+/** The event's index in the history. */
 export function eventIndex(event: V2Event): number {
   return event.node.modifiedIndex;
 }
 
-/** Whether the operation made a node where none was (the v2 API then answers 201). */
+/** Whether the operation created a new node, for which the v2 API responds with HTTP 201. */
 export function isCreated(event: V2Event): boolean {
   return event.action === 'create' || (event.action === 'set' && event.prevNode === null);
 }
 
-/** The event as the v2 API and the snapshot print it. UTF-8, no line end. */
+/** The event's JSON as in v2 responses and snapshots: UTF-8, without a trailing newline. */
 export function eventJson(event: V2Event): ByteString {
   return [...nestedChunks(eventPieces(event), nodePieces, Infinity)].join('') as ByteString;
 }
@@ -134,7 +137,10 @@ function numberOrNothing(value: number): string | null {
   return value === 0 ? null : `${value}`;
 }
 
-/** The event as clients see it: `prefix` (such as `/1`) is cut off each key, and `refresh` is not shown (etcd). */
+/**
+ * The event as clients see it. As in etcd, `prefix` (such as `/1`) is stripped from keys and `refresh` is
+ * hidden.
+ */
 export function withoutPrefix(event: V2Event, prefix: ByteString): V2Event {
   const { node, prevNode } = event;
   return {
@@ -157,7 +163,7 @@ function stripPrefix(node: NodeView, prefix: ByteString): NodeView {
   return node.key.startsWith(prefix) ? { ...node, key: node.key.slice(prefix.length) as ByteString } : node;
 }
 
-/** The v2 API's numbers, by the names of its documentation. */
+/** The v2 error codes, named as in etcd's documentation. */
 export const V2Code = {
   keyNotFound: 100,
   testFailed: 101,
@@ -221,13 +227,13 @@ const httpStatuses: ReadonlyMap<V2Code, number> = new Map<V2Code, number>([
   [V2Code.leaderElect, 500],
 ]);
 
-/** A request that the v2 store refuses. The same request is refused alike on every member. */
+/** A request that the v2 store rejected. Every member rejects it in the same way. */
 export class V2Error extends Error {
   override readonly name = 'V2Error';
   readonly code: V2Code;
-  /** Mostly the path at which it failed; empty if there is nothing to say. */
+  /** The `cause` field: usually the path that failed. May be empty. */
   readonly reason: ByteString;
-  /** The store's index when it refused. */
+  /** The store's index at the time of the error. */
   readonly index: number;
 
   constructor(code: V2Code, reason: ByteString, index: number) {
@@ -242,7 +248,10 @@ export class V2Error extends Error {
   }
 }
 
-/** The error as the v2 API prints it: {"errorCode","message","cause","index"}; an empty cause is left out. UTF-8, no line end. */
+/**
+ * The error's JSON: {"errorCode","message","cause","index"}, omitting an empty cause. UTF-8, without a
+ * trailing newline.
+ */
 export function errorJson(error: V2Error): ByteString {
   return jsonObject([
     ['errorCode', `${error.code}`],

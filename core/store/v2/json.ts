@@ -1,6 +1,6 @@
 /**
- * JSON and times as etcd's v2 store has them. What is written must be, byte for byte, what Go writes: members compare snapshots, and etcd
- * reads them.
+ * JSON and time formats of etcd's v2 store. The output must match Go's byte for byte, because members compare
+ * snapshots and etcd reads them.
  */
 import { type ByteString, fromBytes, fromText, toText } from '../../base/bytes.ts';
 
@@ -13,7 +13,7 @@ export function jsonString(bytes: ByteString): string {
   return `"${fromBytes(out)}"`;
 }
 
-/** How long `jsonString` makes it, without its quotes. */
+/** Length of `jsonString(bytes)`, excluding the quotes. */
 export function jsonLength(bytes: ByteString): number {
   return plain.test(bytes) ? bytes.length : escapeInto(null, bytes);
 }
@@ -23,7 +23,10 @@ const asciiEscapes = Array.from({ length: 0x80 }, (_, code) => {
   return plain.test(character) ? null : escapeAscii(code, character);
 });
 
-/** Returns the length; null: only that. Not into a text: one that grows by a letter at a time takes 30 bytes for each. */
+/**
+ * Writes the escaped bytes to `out`, if given, and returns their length. It uses a buffer because appending
+ * to a string one character at a time costs about 30 bytes each.
+ */
 function escapeInto(out: Uint8Array | null, bytes: ByteString): number {
   let end = 0;
   for (let at = 0; at < bytes.length;) {
@@ -54,17 +57,17 @@ function escapeRune(point: number): string | null {
   return point === 0x2028 || point === 0x2029 ? `\\u${point.toString(16)}` : null;
 }
 
-/** An object with its fields in this order. A field whose text is null is left out (Go: omitempty). */
+/** Formats a JSON object from encoded values, in the given order. Null fields are omitted (Go: omitempty). */
 export function jsonObject(fields: readonly (readonly [name: string, text: string | null])[]): ByteString {
   const parts: string[] = [];
   for (const [name, text] of fields) if (text !== null) parts.push(`"${name}":${text}`);
   return `{${parts.join(',')}}` as ByteString;
 }
 
-/** A text with parts in it that are still to be written, such as the nodes that a node holds. */
+/** Output strings mixed with parts that are not serialized yet, such as a node's children. */
 export type Pieces<Part> = readonly (string | Part)[];
 
-/** The whole text. Parts may lie in each other however deep. */
+/** Serializes `whole` without recursion, so parts may nest arbitrarily deep. */
 export function nestedText<Part extends object>(
   whole: Part,
   piecesOf: (part: Part) => Pieces<Part>,
@@ -95,7 +98,7 @@ export function* nestedChunks<Part extends object>(
   yield texts.join('') as ByteString;
 }
 
-/** As `jsonObject`, with parts in its fields. */
+/** Like `jsonObject`, but values may contain unserialized parts. */
 export function objectPieces<Part>(
   fields: readonly (readonly [name: string, text: string | Pieces<Part> | null])[],
 ): Pieces<Part> {
@@ -117,14 +120,14 @@ export function listPieces<Part>(parts: readonly Part[]): Pieces<Part> {
 interface Rune {
   /** The code point; -1 for a byte that starts no valid sequence. */
   readonly point: number;
-  /** Bytes it takes; 1 for an invalid byte, as in Go. */
+  /** Length in bytes; 1 for an invalid byte, as in Go. */
   readonly length: number;
 }
 
 const invalid: Rune = { point: -1, length: 1 };
 const smallestPoint = [0, 0, 0x80, 0x800, 0x10000] as const;
 
-/** The code point at this byte. No overlong forms, no surrogates, nothing above U+10FFFF. */
+/** Decodes the UTF-8 sequence at `at`. Overlong forms, surrogates and values above U+10FFFF are invalid. */
 function decodeRune(bytes: ByteString, at: number): Rune {
   const first = bytes.charCodeAt(at);
   if (first < 0x80) return { point: first, length: 1 };
@@ -141,7 +144,7 @@ function decodeRune(bytes: ByteString, at: number): Rune {
   return wrong ? invalid : { point, length };
 }
 
-// --- points in time, as nanoseconds since 1970-01-01T00:00:00Z: etcd's int64 UnixNano needs all 64 bits, so they are bigints
+// --- timestamps, in nanoseconds since 1970-01-01T00:00:00Z (bigint, because UnixNano needs all 64 bits)
 
 export const nsPerSecond = 1_000_000_000n;
 const secondsPerDay = 86_400;
@@ -149,14 +152,17 @@ const daysPerEra = 146_097;
 /** Days from 0000-03-01, where the eras of 400 years start, to 1970-01-01. */
 const daysToEpoch = 719_468;
 
-/** What Go prints for a time that was never set; as an expiry it means: none. */
+/** Go's zero time. As an expiry it means that the node never expires. */
 export const zeroTimeText = '0001-01-01T00:00:00Z';
 
 function divideFloor(value: bigint, by: bigint): bigint {
   return (value - (((value % by) + by) % by)) / by;
 }
 
-/** RFC 3339 in UTC with as many digits of the second's fraction as are needed (Go: RFC3339Nano). Years 0 to 9999. */
+/**
+ * RFC 3339 in UTC with as many digits of the second's fraction as are needed (Go: RFC3339Nano). Years 0 to
+ * 9999.
+ */
 export function formatTime(ns: bigint): string {
   const epochSeconds = divideFloor(ns, nsPerSecond);
   const fraction = ns - epochSeconds * nsPerSecond;
@@ -168,7 +174,10 @@ export function formatTime(ns: bigint): string {
   return `${formatDay(day)}T${clock.map(two).join(':')}${digits}Z`;
 }
 
-/** The Gregorian date of a day since 1970, by eras of 400 years that start in March, so that the leap day comes last. */
+/**
+ * The Gregorian date of a day since 1970, by eras of 400 years that start in March, so that the leap day
+ * comes last.
+ */
 function formatDay(dayOfEpoch: number): string {
   const days = dayOfEpoch + daysToEpoch;
   const era = Math.floor(days / daysPerEra);
@@ -190,7 +199,7 @@ function two(value: number): string {
 
 const pattern = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:Z|([+-])(\d\d):(\d\d))$/;
 
-/** The time that an RFC 3339 text names, digits below the nanosecond cut off; null if it is none. */
+/** Parses an RFC 3339 timestamp, truncating to nanoseconds. Returns null if it is invalid. */
 export function parseTime(text: string): bigint | null {
   const match = pattern.exec(text);
   if (match === null) return null;
@@ -218,7 +227,9 @@ function epochDay(year: number, month: number, day: number): number {
   return era * daysPerEra + dayOfEra - daysToEpoch;
 }
 
-/** Bytes that are no snapshot of a v2 store. Says where, what was expected and what was found. */
+/**
+ * Thrown for an invalid v2 store snapshot. The message has the location and the expected and actual value.
+ */
 export class V2SnapshotError extends Error {
   override readonly name = 'V2SnapshotError';
 
@@ -229,10 +240,10 @@ export class V2SnapshotError extends Error {
 
 const shownMax = 40;
 
-/** How an unexpected value is named in an error. */
-function described(value: unknown): string {
+/** Formats an unexpected value for an error message. */
+function describeValue(value: unknown): string {
   if (value === undefined) return 'nothing';
-  // Of what may hold anything, as deep as it likes, only the kind.
+  // Arrays and objects can be arbitrarily large or deep, so omit their contents.
   if (Array.isArray(value)) return value.length === 0 ? '[]' : '[...]';
   if (typeof value === 'object' && value !== null) return '{...}';
   const text = JSON.stringify(value);
@@ -241,31 +252,33 @@ function described(value: unknown): string {
 
 const ascii = /^[\0-\x7f]*$/;
 
-/** A value out of JSON, with its place for errors. Absent fields and null read as the default that is given. */
-export class JsonPlace {
+/**
+ * A parsed JSON value with its path, for error messages. A missing or null value reads as the given default.
+ */
+export class JsonCursor {
   private readonly value: unknown;
-  private readonly parent: JsonPlace | null;
+  private readonly parent: JsonCursor | null;
   private readonly name: string;
 
-  constructor(value: unknown, parent: JsonPlace | null = null, name = '') {
+  constructor(value: unknown, parent: JsonCursor | null = null, name = '') {
     this.value = value;
     this.parent = parent;
     this.name = name;
   }
 
-  static parse(bytes: Uint8Array): JsonPlace {
-    if (bytes.length === 0) throw new V2SnapshotError('the whole', 'JSON', 'no bytes');
+  static parse(bytes: Uint8Array): JsonCursor {
+    if (bytes.length === 0) throw new V2SnapshotError('top level', 'JSON', 'no bytes');
     const text = fromBytes(bytes);
     try {
-      return new JsonPlace(JSON.parse(ascii.test(text) ? text : toText(text)));
+      return new JsonCursor(JSON.parse(ascii.test(text) ? text : toText(text)));
     } catch (error) {
-      // The engine's own words differ between engines.
+      // Do not use the SyntaxError's message, which differs between JavaScript engines.
       if (!(error instanceof SyntaxError)) throw error;
-      throw new V2SnapshotError('the whole', 'JSON', `${bytes.length} bytes that are none`);
+      throw new V2SnapshotError('top level', 'JSON', `${bytes.length} bytes of invalid JSON`);
     }
   }
 
-  /** The names that lead here, as `Root.Children.a` or `Events[3]`. */
+  /** The path to this value, such as `Root.Children.a` or `Events[3]`. */
   get where(): string {
     const names = [this.name];
     for (let place = this.parent; place !== null; place = place.parent) names.push(place.name);
@@ -279,29 +292,29 @@ export class JsonPlace {
   }
 
   fail(expected: string): V2SnapshotError {
-    return new V2SnapshotError(this.where === '' ? 'the whole' : this.where, expected, described(this.value));
+    return new V2SnapshotError(this.where === '' ? 'top level' : this.where, expected, describeValue(this.value));
   }
 
-  field(name: string): JsonPlace {
+  field(name: string): JsonCursor {
     const object = this.object();
-    return new JsonPlace(Object.hasOwn(object, name) ? object[name] : undefined, this, name);
+    return new JsonCursor(Object.hasOwn(object, name) ? object[name] : undefined, this, name);
   }
 
-  /** The fields of an object, in no order that means anything. */
-  fields(): readonly (readonly [ByteString, JsonPlace])[] {
+  /** The object's fields, in unspecified order. */
+  fields(): readonly (readonly [ByteString, JsonCursor])[] {
     const entries = Object.entries(this.object());
-    return entries.map(([name, value]) => [fromText(name), new JsonPlace(value, this, name)]);
+    return entries.map(([name, value]) => [fromText(name), new JsonCursor(value, this, name)]);
   }
 
-  items(): readonly JsonPlace[] {
+  items(): readonly JsonCursor[] {
     const { value } = this;
     if (!Array.isArray(value)) throw this.fail('a list');
-    return value.map((item: unknown, at) => new JsonPlace(item, this, `[${at}]`));
+    return value.map((item: unknown, at) => new JsonCursor(item, this, `[${at}]`));
   }
 
   text(otherwise: ByteString): ByteString {
     if (this.isNull) return otherwise;
-    if (typeof this.value !== 'string') throw this.fail('a text');
+    if (typeof this.value !== 'string') throw this.fail('a string');
     return fromText(this.value);
   }
 

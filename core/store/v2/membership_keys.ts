@@ -1,9 +1,9 @@
 /**
- * Where the v2 store holds the membership, and in which form: etcd 3.4 boots from it, and its first log entries write it. Ids are 64-bit
- * numbers in hexadecimal, without zeros in front.
+ * The keys and formats of the membership in the v2 store. etcd 3.4 boots from them, and its first log entries
+ * write them. Member ids are 64-bit numbers in hex, without leading zeros.
  */
 import { type ByteString, emptyByteString, fromText, toBytes, toText } from '../../base/bytes.ts';
-import { jsonObject, JsonPlace, jsonString } from './json.ts';
+import { jsonObject, JsonCursor, jsonString } from './json.ts';
 import type { V2Request } from './request.ts';
 
 export const membersKey = '/0/members' as ByteString;
@@ -15,17 +15,17 @@ export function memberStoreKey(id: bigint): ByteString {
   return `${membersKey}/${id.toString(16)}` as ByteString;
 }
 
-/** What a configuration change sets: RaftAttributes. */
+/** Key of the member's RaftAttributes, which conf changes set. */
 export function raftAttributesKey(id: bigint): ByteString {
   return `${memberStoreKey(id)}/raftAttributes` as ByteString;
 }
 
-/** Written by the member itself when it has started: Attributes. */
+/** Key of the member's Attributes, which the member publishes when it starts. */
 export function attributesKey(id: bigint): ByteString {
   return `${memberStoreKey(id)}/attributes` as ByteString;
 }
 
-/** An empty file for each member that was removed: its id is never used again. */
+/** Key of the empty file that marks a removed member, so that its id is never reused. */
 export function removedMemberKey(id: bigint): ByteString {
   return `${removedMembersKey}/${id.toString(16)}` as ByteString;
 }
@@ -49,7 +49,7 @@ export function raftAttributesJson({ peerUrls, isLearner }: RaftAttributes): Byt
   ]);
 }
 
-/** {"name":"...","clientURLs":[...]}; what is empty is left out. */
+/** {"name":"...","clientURLs":[...]}, omitting empty fields. */
 export function attributesJson({ name, clientUrls }: MemberAttributes): ByteString {
   return jsonObject([
     ['name', name === '' ? null : jsonString(fromText(name))],
@@ -57,25 +57,25 @@ export function attributesJson({ name, clientUrls }: MemberAttributes): ByteStri
   ]);
 }
 
-/** A list of texts, as Go writes it. */
+/** A JSON array of strings, formatted as Go does. */
 export function listJson(texts: readonly string[]): string {
   return `[${texts.map((text) => jsonString(fromText(text))).join(',')}]`;
 }
 
-/** Throws V2SnapshotError if the text is not of that form. */
+/** Throws V2SnapshotError on invalid input. */
 export function parseRaftAttributes(json: ByteString): RaftAttributes {
-  const place = JsonPlace.parse(toBytes(json));
+  const place = JsonCursor.parse(toBytes(json));
   return { peerUrls: readList(place.field('peerURLs')), isLearner: place.field('isLearner').flag() };
 }
 
-/** Throws V2SnapshotError if the text is not of that form. */
+/** Throws V2SnapshotError on invalid input. */
 export function parseAttributes(json: ByteString): MemberAttributes {
-  const place = JsonPlace.parse(toBytes(json));
+  const place = JsonCursor.parse(toBytes(json));
   const name = toText(place.field('name').text(emptyByteString));
   return { name, clientUrls: readList(place.field('clientURLs')) };
 }
 
-function readList(place: JsonPlace): readonly string[] {
+function readList(place: JsonCursor): readonly string[] {
   return place.isNull ? [] : place.items().map((item) => toText(item.text(emptyByteString)));
 }
 
@@ -87,8 +87,8 @@ type MembershipWrite =
 const attributesPattern = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * What an unconditional PUT of the log means for the membership; null if nothing. etcd hands such a write to its membership, which
- * writes the tree by the same Set; attributes of a member that was removed are dropped, and the tree stays as it is.
+ * Returns the membership change that an unconditional PUT represents, or null. etcd routes such a write
+ * through its membership, which then updates the tree. Attributes of a removed member are dropped.
  */
 export function membershipWriteOf(request: V2Request): MembershipWrite | null {
   const { method, path, val, prevExist, prevIndex, prevValue } = request;

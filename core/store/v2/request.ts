@@ -1,6 +1,6 @@
 /**
- * A request of the v2 API: how it stands in the log (etcdserverpb.Request), and what it does to the store. Members apply the same requests
- * and must come to the same tree, so nothing here asks a clock: times come with the request.
+ * A v2 request: its log encoding (etcdserverpb.Request) and its effect on the store. All members must reach
+ * the same tree, so expiry times come from the request and never from a local clock.
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
@@ -10,18 +10,18 @@ import type { Expiry, V2Store } from './store.ts';
 import type { V2Watcher } from './watchers.ts';
 
 export interface V2Request {
-  /** All 64 bits: made by the member that proposed it, so that it knows its own. */
+  /** A 64-bit id chosen by the proposing member, so that it can recognize its own request. */
   readonly id: bigint;
-  /** In the log: PUT, POST, DELETE, QGET (a read through the log) or SYNC; also GET and HEAD, which are answered locally. */
+  /** PUT, POST, DELETE, QGET (a quorum read) and SYNC go through the log. GET and HEAD are served locally. */
   readonly method: ByteString;
   readonly path: ByteString;
   readonly val: ByteString;
   readonly dir: boolean;
-  /** Empty: any. */
+  /** Empty matches any value. */
   readonly prevValue: ByteString;
-  /** 0: any. Unsigned. */
+  /** Unsigned. 0 matches any index. */
   readonly prevIndex: bigint;
-  /** Null if the client did not ask. */
+  /** Null if the client did not set it. */
   readonly prevExist: boolean | null;
   /** Nanoseconds since 1970, int64; 0: the node does not expire. */
   readonly expiration: bigint;
@@ -30,10 +30,10 @@ export interface V2Request {
   readonly recursive: boolean;
   readonly sorted: boolean;
   readonly quorum: boolean;
-  /** Of SYNC: what expires until then goes. Nanoseconds since 1970, int64. */
+  /** For SYNC: nodes that expire by this time are deleted. Nanoseconds since 1970, int64. */
   readonly time: bigint;
   readonly stream: boolean;
-  /** Null if the client did not ask. */
+  /** Null if the client did not set it. */
   readonly refresh: boolean | null;
 }
 
@@ -57,12 +57,15 @@ const nothing: V2Request = {
   refresh: null,
 };
 
-/** A request with these fields; all others as a client leaves them out. */
+/** Builds a request, with defaults for omitted fields. */
 export function makeV2Request(fields: Partial<V2Request>): V2Request {
   return { ...nothing, ...fields };
 }
 
-/** Field by field as etcd writes it: all but prevExist and refresh stand there even when they are 0, false or empty. */
+/**
+ * Encodes the request as etcd does. All fields except prevExist and refresh are written even if they are
+ * zero.
+ */
 export function encodeV2Request(request: V2Request): Uint8Array {
   const writer = new ProtobufWriter();
   writer.uint64(1, request.id);
@@ -124,10 +127,11 @@ function flag(reader: ProtobufReader): boolean {
 const methods: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC']);
 
 /**
- * Whether a normal entry's data are a v2 request; all other data, empty ones aside, are an InternalRaftRequest. etcd takes for a v2
- * request what does not decode as the other. The two can't be mixed up: field 2, after at most an id, is the method's name here
- * and a nested Request there, and none of the five names that come into a log reads as one (each starts with a field of that
- * message in a wire type that it does not have, or breaks off).
+ * Whether a normal entry's data is a v2 request. Any other non-empty data is an InternalRaftRequest.
+ *
+ * etcd treats whatever fails to decode as an InternalRaftRequest as v2. The two are unambiguous: field 2 is
+ * the method name in a v2 request and a nested message in the other. None of the five logged method names
+ * parses as that message, because each has a wrong wire type or is truncated.
  */
 export function isV2Request(data: Uint8Array): boolean {
   try {
@@ -140,7 +144,7 @@ export function isV2Request(data: Uint8Array): boolean {
   }
 }
 
-/** Field 2, if nothing but field 1 stands before it. For most entries this is enough to see that they are no v2 requests. */
+/** Returns field 2 if at most field 1 precedes it. This is enough to rule out most non-v2 entries. */
 function firstText(reader: ProtobufReader): ByteString | null {
   if (!reader.next()) return null;
   if (reader.field === 1) {
@@ -150,75 +154,75 @@ function firstText(reader: ProtobufReader): ByteString | null {
   return reader.field === 2 ? reader.byteString() : null;
 }
 
-/** What became of an entry of the log. */
-export type AppliedV2 =
+/** The result of applying a v2 log entry. */
+export type V2ApplyResult =
   | { readonly kind: 'event'; readonly event: V2Event }
   | { readonly kind: 'error'; readonly error: V2Error }
-  /** A SYNC: nobody waits for it. `expired`: how many nodes went. */
+  /** A SYNC, which has no waiting client. `expired` is the number of deleted nodes. */
   | { readonly kind: 'synced'; readonly expired: number }
-  /** No method of the log (etcd: "etcdserver: unknown method"). */
+  /** The method is not valid in the log (etcd: "etcdserver: unknown method"). */
   | { readonly kind: 'unknownMethod' };
 
-export type ReadV2 =
+export type V2ReadResult =
   | { readonly kind: 'event'; readonly event: V2Event }
   | { readonly kind: 'watcher'; readonly watcher: V2Watcher }
   | { readonly kind: 'error'; readonly error: V2Error };
 
 /**
- * Applies a request of the log. `nowNs` is the member's clock in nanoseconds since 1970; the tree does not depend on it, only the
- * seconds left that events tell. Writes of member attributes and of the cluster's version concern the membership as well: see
+ * Applies a committed request. `nowNs` is the member's wall clock in nanoseconds since 1970. It affects only
+ * the TTLs reported in events, never the tree. For writes that also change the membership, see
  * `membershipWriteOf`.
  */
-export function applyV2(store: V2Store, given: V2Request, nowNs: bigint): AppliedV2 {
-  const request = asSaved(given);
+export function applyV2(store: V2Store, given: V2Request, nowNs: bigint): V2ApplyResult {
+  const request = sanitizeUtf8(given);
   const { method, path, recursive } = request as { method: string } & V2Request;
   if (method === 'SYNC') return { kind: 'synced', expired: store.deleteExpiredKeys(request.time, nowNs) };
-  if (method === 'PUT') return answered(() => put(store, request, nowNs));
-  if (method === 'POST') return answered(() => create(store, request, true, nowNs));
-  if (method === 'DELETE') return answered(() => remove(store, request, nowNs));
-  if (method === 'QGET') return answered(() => store.get(path, recursive, nowNs));
+  if (method === 'PUT') return toResult(() => put(store, request, nowNs));
+  if (method === 'POST') return toResult(() => create(store, request, true, nowNs));
+  if (method === 'DELETE') return toResult(() => remove(store, request, nowNs));
+  if (method === 'QGET') return toResult(() => store.get(path, recursive, nowNs));
   return { kind: 'unknownMethod' };
 }
 
-/** What it may add to the store's tree. */
+/** Upper bound on the bytes that the request adds to the tree. */
 export function bytesAddedBy(store: V2Store, given: V2Request): number {
   if (!['PUT', 'POST'].includes(given.method)) return 0;
-  const { path, val } = asSaved(given);
+  const { path, val } = sanitizeUtf8(given);
   return store.bytesToWrite(path, val);
 }
 
-/** Answers a GET or HEAD from this member's own store: with what it holds, or, for `wait`, with a watcher. */
-export function readV2(store: V2Store, given: V2Request, nowNs: bigint): ReadV2 {
-  const request = asSaved(given);
+/** Serves a GET or HEAD from the local store. Returns a watcher if `wait` is set. */
+export function readV2(store: V2Store, given: V2Request, nowNs: bigint): V2ReadResult {
+  const request = sanitizeUtf8(given);
   const { path, recursive, stream, wait, since } = request;
-  if (!wait) return answered(() => store.get(path, recursive, nowNs));
+  if (!wait) return toResult(() => store.get(path, recursive, nowNs));
   try {
-    // Above 2^53 the number is rounded: it stays far beyond every index.
+    // Rounding above 2^53 is harmless, because the value still exceeds every real index.
     return { kind: 'watcher', watcher: store.watch(path, { recursive, stream, sinceIndex: Number(since) }) };
   } catch (error) {
-    return refusal(error);
+    return toErrorResult(error);
   }
 }
 
 /**
- * Bytes that are no text become U+FFFD at once, as they would in the JSON of a snapshot: a member that starts from one must have the same tree
- * as the others.
+ * Replaces invalid UTF-8 with U+FFFD, as a snapshot's JSON would. A member that restores from a snapshot then
+ * has the same tree as the others.
  */
-function asSaved(request: V2Request): V2Request {
+function sanitizeUtf8(request: V2Request): V2Request {
   const saved = (bytes: ByteString): ByteString => fromText(toText(bytes));
   const { path, val, prevValue } = request;
   return { ...request, path: saved(path), val: saved(val), prevValue: saved(prevValue) };
 }
 
-function answered(run: () => V2Event): { kind: 'event'; event: V2Event } | { kind: 'error'; error: V2Error } {
+function toResult(run: () => V2Event): { kind: 'event'; event: V2Event } | { kind: 'error'; error: V2Error } {
   try {
     return { kind: 'event', event: run() };
   } catch (error) {
-    return refusal(error);
+    return toErrorResult(error);
   }
 }
 
-function refusal(error: unknown): { kind: 'error'; error: V2Error } {
+function toErrorResult(error: unknown): { kind: 'error'; error: V2Error } {
   if (!(error instanceof V2Error)) throw error;
   return { kind: 'error', error };
 }
@@ -244,7 +248,7 @@ function remove(store: V2Store, request: V2Request, nowNs: bigint): V2Event {
 }
 
 function isCompared({ prevIndex, prevValue }: V2Request): boolean {
-  assert(prevIndex >= 0n, 'a previous index is unsigned');
+  assert(prevIndex >= 0n, 'prevIndex must not be negative');
   return prevIndex > 0n || prevValue !== '';
 }
 

@@ -1,13 +1,13 @@
 /**
- * The v2 store as JSON, which is what etcd 3.4's snapshots hold: the tree, the history of events, the index and the counters. Written byte
- * for byte as etcd does; read with the defaults that etcd's decoder has for what is left out.
+ * The v2 store's JSON form, which etcd 3.4 snapshots contain: the tree, the event history, the index and the
+ * counters. The output matches etcd byte for byte. Missing input fields get the same defaults as in etcd.
  */
 import { type ByteString, emptyByteString, toBytes } from '../../base/bytes.ts';
 import { eventJson, type NodeView, v2Actions, type V2Event, viewTree } from './event.ts';
 import {
   formatTime,
   jsonObject,
-  JsonPlace,
+  JsonCursor,
   jsonString,
   nestedText,
   objectPieces,
@@ -28,7 +28,7 @@ import {
 } from './tree.ts';
 import { EventHistory, type HistoryState } from './watchers.ts';
 
-/** A store without its watchers: what a snapshot holds. */
+/** The contents of a snapshot: the store without its watchers. */
 interface SavedStore {
   readonly root: DirectoryNode;
   readonly history: HistoryState;
@@ -82,11 +82,11 @@ function childrenPieces(node: DirectoryNode): Pieces<TreeNode> {
 const currentFormat = 2;
 
 /**
- * Reads what etcd 3.4 or `saveStore` wrote. As etcd does it, what is left out is as in a new store: a root alone will do. Throws
- * V2SnapshotError.
+ * Parses the output of etcd 3.4 or `saveStore`. As in etcd, missing fields get a new store's values, so only
+ * the root is required. Throws V2SnapshotError.
  */
 export function recoverStore(bytes: Uint8Array, namespaces: readonly ByteString[]): SavedStore {
-  const whole = JsonPlace.parse(bytes);
+  const whole = JsonCursor.parse(bytes);
   const owner: Owner = {};
   return {
     root: readRoot(whole.field('Root'), owner, namespaces),
@@ -97,7 +97,7 @@ export function recoverStore(bytes: Uint8Array, namespaces: readonly ByteString[
   };
 }
 
-function readRoot(place: JsonPlace, owner: Owner, namespaces: readonly ByteString[]): DirectoryNode {
+function readRoot(place: JsonCursor, owner: Owner, namespaces: readonly ByteString[]): DirectoryNode {
   const root = readNode(place, rootPath, owner);
   if (!isDirectory(root)) throw place.field('Children').fail('the children of the root');
   for (const path of namespaces) {
@@ -107,10 +107,10 @@ function readRoot(place: JsonPlace, owner: Owner, namespaces: readonly ByteStrin
   return root;
 }
 
-/** The node and all below it, which may be directories in directories however deep. */
-function readNode(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
-  const open: { readonly node: TreeNode; readonly below: JsonPlace }[] = [];
-  const read = (at: JsonPlace, ownPath: ByteString): TreeNode => {
+/** Reads a node and its descendants without recursion, because directories can nest arbitrarily deep. */
+function readNode(place: JsonCursor, path: ByteString, owner: Owner): TreeNode {
+  const open: { readonly node: TreeNode; readonly below: JsonCursor }[] = [];
+  const read = (at: JsonCursor, ownPath: ByteString): TreeNode => {
     const node = readOne(at, ownPath, owner);
     if (isDirectory(node)) open.push({ node, below: at.field('Children') });
     return node;
@@ -122,7 +122,7 @@ function readNode(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
   return whole;
 }
 
-function readOne(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
+function readOne(place: JsonCursor, path: ByteString, owner: Owner): TreeNode {
   const written = place.field('Path').text(path);
   if (written !== path) throw place.field('Path').fail(JSON.stringify(path));
   return {
@@ -136,7 +136,7 @@ function readOne(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
   };
 }
 
-function readTime(place: JsonPlace): bigint | null {
+function readTime(place: JsonCursor): bigint | null {
   const text = place.text(zeroTimeText as ByteString);
   if (text === zeroTimeText) return null;
   const ns = parseTime(text);
@@ -144,7 +144,7 @@ function readTime(place: JsonPlace): bigint | null {
   return ns;
 }
 
-function readHistory(hub: JsonPlace): HistoryState {
+function readHistory(hub: JsonCursor): HistoryState {
   const history = hub.isNull ? hub : hub.field('EventHistory');
   if (history.isNull) return new EventHistory().state();
   const queue = history.field('Queue');
@@ -172,7 +172,7 @@ function readHistory(hub: JsonPlace): HistoryState {
   };
 }
 
-function readSlot(place: JsonPlace): V2Event | null {
+function readSlot(place: JsonCursor): V2Event | null {
   if (place.isNull) return null;
   const name = place.field('action').text(emptyByteString);
   const action = v2Actions.find((known) => known === (name as string));
@@ -182,20 +182,20 @@ function readSlot(place: JsonPlace): V2Event | null {
     action,
     node: readView(place.field('node')),
     prevNode: before.isNull ? null : readView(before),
-    // etcd does not save it either; a watch puts its own index there.
+    // etcd does not save this either. A watch fills in its own index.
     etcdIndex: 0,
     refresh: place.field('refresh').flag(),
   };
 }
 
-function readView(whole: JsonPlace): NodeView {
+function readView(whole: JsonCursor): NodeView {
   return viewTree(whole, readOneView, (place) => {
     const nodes = place.field('nodes');
     return nodes.isNull ? [] : nodes.items();
   });
 }
 
-function readOneView(place: JsonPlace): NodeView {
+function readOneView(place: JsonCursor): NodeView {
   const value = place.field('value');
   return {
     key: place.field('key').text(emptyByteString),
@@ -209,7 +209,7 @@ function readOneView(place: JsonPlace): NodeView {
   };
 }
 
-function readStats(place: JsonPlace): V2Stats {
+function readStats(place: JsonCursor): V2Stats {
   const stats = new V2Stats();
   if (!place.isNull) for (const name of statNames) stats.set(name, place.field(name).count(0));
   return stats;
@@ -235,7 +235,10 @@ const statNames = [
 ] as const;
 export type StatName = (typeof statNames)[number];
 
-/** How many operations went well or were refused. Reads count, too, so members differ; nothing rests on them. */
+/**
+ * Counts of successful and failed operations. They include reads, so they differ between members. No
+ * behaviour depends on them.
+ */
 export class V2Stats {
   private readonly counts = new Map<StatName, number>();
 
@@ -257,7 +260,7 @@ export class V2Stats {
     return copy;
   }
 
-  /** `/v2/stats/store`; `watchers`: how many wait now (in a snapshot always 0). */
+  /** The JSON for `/v2/stats/store`. `watchers` is the current watcher count, and always 0 in a snapshot. */
   json(watchers: number): ByteString {
     const fields = statNames.map((name) => [name, `${this.get(name)}`] as const);
     return jsonObject([...fields, ['watchers', `${watchers}`]]);

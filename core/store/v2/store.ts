@@ -1,28 +1,28 @@
 /**
- * The store of etcd's v2 API: a tree of directories and files, with one index that counts its changes. etcd 3.4 keeps the membership in it,
- * too, and its snapshots contain all of it.
+ * The store behind etcd's v2 API: a tree of directories and files, with one index that counts changes. etcd
+ * 3.4 also keeps the membership in it, and includes the whole store in snapshots.
  *
- * A change goes through three steps: the tree takes it under the next index, an event says what became of the node, and the watchers and
- * the history get the event. A refused request changes nothing but the counters.
+ * Each change updates the tree at the next index and produces an event, which goes to the watchers and the
+ * history. A rejected request changes only the counters.
  */
 import type { ByteString } from '../../base/bytes.ts';
 import { bareNode, type NodeView, type V2Action, V2Code, V2Error, type V2Event } from './event.ts';
 import { recoverStore, saveStore, type StatName, V2Stats } from './snapshot.ts';
 import {
   cleanPath,
-  isDeadEnd,
+  isLookupFailure,
   isDirectory,
   Keyspace,
   listNode,
   type NewNode,
-  nodesUpTo,
+  postOrderNodes,
   rootPath,
   type TreeNode,
   viewNode,
 } from './tree.ts';
 import { type V2Watcher, WatcherHub, type WatchOptions } from './watchers.ts';
 
-/** Where etcd keeps the members and where the clients' keys are. */
+/** The root directories for cluster metadata and for client keys. */
 const clusterNamespace = '/0' as ByteString;
 export const keysNamespace = '/1' as ByteString;
 
@@ -34,15 +34,15 @@ export interface Expiry {
 }
 
 interface Comparison {
-  /** Empty: any value will do. */
+  /** Empty matches any value. */
   readonly prevValue: ByteString;
-  /** 0: any index will do. */
+  /** 0 matches any index. */
   readonly prevIndex: bigint;
 }
 
 /**
- * The store of etcd's v2 API. Operations throw V2Error and leave the tree as it was; `nowNs` (nanoseconds since 1970) only
- * serves for what views say of the seconds left. Nothing expires but by `deleteExpiredKeys`.
+ * The v2 store. A failed operation throws V2Error and leaves the tree unchanged. `nowNs` (nanoseconds since
+ * 1970) is used only to report remaining TTLs. Nodes expire only in `deleteExpiredKeys`.
  */
 export class V2Store {
   private readonly keys: Keyspace;
@@ -52,14 +52,14 @@ export class V2Store {
   private stats = new V2Stats();
   private formatVersion = 2;
 
-  /** The root and the namespaces, its children, can't be written. */
+  /** `namespaces` are directories directly under the root. They and the root are read-only. */
   constructor(namespaces: readonly ByteString[] = [clusterNamespace, keysNamespace]) {
     this.namespaces = namespaces;
     this.readOnly = new Set([rootPath, ...namespaces]);
     this.keys = new Keyspace(namespaces);
   }
 
-  /** Counts the changes; the next one gets the next number. */
+  /** The index of the last change. */
   get currentIndex(): number {
     return this.keys.currentIndex;
   }
@@ -72,17 +72,17 @@ export class V2Store {
     return this.hub.count;
   }
 
-  /** About what its tree takes in a snapshot. */
+  /** Approximate size of the tree in a snapshot. */
   get treeBytes(): number {
     return this.keys.bytes;
   }
 
-  /** What a write may add to that. */
+  /** Upper bound on how much a write increases `treeBytes`. */
   bytesToWrite(path: ByteString, value: ByteString): number {
     return this.keys.bytesToWrite(cleanPath(path), value);
   }
 
-  /** Whether a SYNC could have anything to do. */
+  /** Whether any node has a TTL. */
   hasExpiringKeys(): boolean {
     return this.keys.hasExpiring;
   }
@@ -92,7 +92,7 @@ export class V2Store {
     return this.stats.json(this.hub.count);
   }
 
-  /** A directory comes with its children (all below if `recursive`), sorted. */
+  /** Reads a node. A directory includes its sorted children, or all descendants if `recursive`. */
   get(path: ByteString, recursive: boolean, nowNs: bigint): V2Event {
     const node = this.find(cleanPath(path), 'getsFail');
     this.stats.add('getsSuccess');
@@ -101,8 +101,8 @@ export class V2Store {
   }
 
   /**
-   * Makes a file or directory, and the directories above it. `unique`: `path` is a directory, in which the new node is named after
-   * its index, so that names sort as they were made.
+   * Creates a file or directory, and any missing parents. With `unique`, `path` is the parent directory and
+   * the node is named after its index, so names sort in creation order.
    */
   create(
     path: ByteString,
@@ -122,7 +122,7 @@ export class V2Store {
     return this.publish(this.event('create', viewNode(made, nowNs), null));
   }
 
-  /** Makes a file or directory, in place of a file that may stand there. */
+  /** Creates a file or directory, replacing any existing file at the path. */
   set(
     path: ByteString,
     options: Expiry & { readonly dir: boolean; readonly value: ByteString },
@@ -131,7 +131,7 @@ export class V2Store {
     const clean = cleanPath(path);
     const { dir, expireNs, refresh } = options;
     const before = this.keys.find(clean);
-    const missing = isDeadEnd(before) && before.kind === 'missing';
+    const missing = isLookupFailure(before) && before.kind === 'missing';
     const node = missing && !refresh ? null : this.find(clean, 'setsFail');
     const value = refresh && node !== null ? node.value : options.value;
     const prevNode = node === null ? null : viewNode(node, nowNs);
@@ -140,10 +140,14 @@ export class V2Store {
     return this.publish(this.event('set', viewNode(made, nowNs), prevNode, refresh));
   }
 
-  /** Gives a file another value and expiry; of a directory only the expiry, for which `value` must be empty. */
+  /**
+   * Updates a file's value and expiry. For a directory, updates only the expiry and requires an empty
+   * `value`.
+   */
   update(path: ByteString, options: Expiry & { readonly value: ByteString }, nowNs: bigint): V2Event {
     const clean = cleanPath(path);
-    // etcd 3.4 counts what it refuses here, and below for directories, as done; the counters are in its snapshots.
+    // etcd 3.4 counts this failure and the directory one below as successes. Match it, because snapshots
+    // include the counters.
     this.refuseReadOnly(clean, 'updateSuccess');
     const node = this.find(clean, 'updateFail');
     if (isDirectory(node) && options.value !== '') throw this.refused('updateSuccess', V2Code.notFile, clean);
@@ -151,7 +155,7 @@ export class V2Store {
     return this.change('update', node, options, nowNs);
   }
 
-  /** An update of a file that must be as compared. */
+  /** Updates a file if it matches `comparison`. */
   compareAndSwap(
     path: ByteString,
     comparison: Comparison,
@@ -167,7 +171,7 @@ export class V2Store {
     return this.change('compareAndSwap', node, options, nowNs);
   }
 
-  /** Removes a file, or a directory if `dir` is set, which must be empty, or `recursive`. */
+  /** Deletes a file, an empty directory if `dir` is set, or any directory if `recursive` is set. */
   delete(
     path: ByteString,
     options: { readonly dir: boolean; readonly recursive: boolean },
@@ -186,7 +190,7 @@ export class V2Store {
     return this.remove('delete', node, nowNs);
   }
 
-  /** Removes a file that must be as compared. */
+  /** Deletes a file if it matches `comparison`. */
   compareAndDelete(path: ByteString, comparison: Comparison, nowNs: bigint): V2Event {
     const clean = cleanPath(path);
     const node = this.find(clean, 'compareAndDeleteFail');
@@ -196,7 +200,10 @@ export class V2Store {
     return this.remove('compareAndDelete', node, nowNs);
   }
 
-  /** Removes what expires at `cutoffNs` or before, the earliest first, each with an event and an index of its own. Returns how many. */
+  /**
+   * Deletes the nodes that expire by `cutoffNs`, earliest first, each with its own event and index. Returns
+   * the count.
+   */
   deleteExpiredKeys(cutoffNs: bigint, nowNs: bigint): number {
     let count = 0;
     for (let node = this.keys.expired(cutoffNs); node !== null; node = this.keys.expired(cutoffNs)) {
@@ -208,15 +215,15 @@ export class V2Store {
   }
 
   /**
-   * Waits for events at this path, or, if `recursive`, below it, too. `sinceIndex` 0: from the next change on. Throws V2Error 401 if
-   * the history does not reach back so far.
+   * Watches a path, and its descendants if `recursive`. A `sinceIndex` of 0 starts at the next change. Throws
+   * V2Error 401 if `sinceIndex` is older than the history.
    */
   watch(path: ByteString, options: WatchOptions): V2Watcher {
     const sinceIndex = options.sinceIndex === 0 ? this.currentIndex + 1 : options.sinceIndex;
     return this.hub.watch(cleanPath(path), { ...options, sinceIndex }, this.currentIndex);
   }
 
-  /** What etcd puts into a snapshot's data: the whole store as JSON. Watchers are no part of it. */
+  /** Serializes the store as JSON for a snapshot, as etcd does. Watchers are not included. */
   save(): Uint8Array {
     return saveStore({
       root: this.keys.root,
@@ -227,7 +234,10 @@ export class V2Store {
     });
   }
 
-  /** Takes on what `save` wrote; watchers stay. Throws V2SnapshotError, and the store is as before. */
+  /**
+   * Restores the output of `save` and keeps the watchers. On invalid input, throws V2SnapshotError and
+   * changes nothing.
+   */
   recovery(bytes: Uint8Array): void {
     const saved = recoverStore(bytes, this.namespaces);
     this.keys.reset(saved.root, saved.currentIndex);
@@ -257,7 +267,7 @@ export class V2Store {
 
   private find(path: ByteString, counter: StatName): TreeNode {
     const found = this.keys.find(path);
-    if (!isDeadEnd(found)) return found;
+    if (!isLookupFailure(found)) return found;
     throw this.refused(counter, found.kind === 'missing' ? V2Code.keyNotFound : V2Code.notDir, found.at);
   }
 
@@ -276,7 +286,7 @@ export class V2Store {
     if (!('kind' in made)) return made;
     if (made.kind === 'taken') throw this.refused(counter, V2Code.nodeExist, wanted.path);
     if (made.kind === 'isDirectory') throw this.refused(counter, V2Code.notFile, wanted.path);
-    // A create: what is to be set was looked up before. etcd counts it with the sets, too.
+    // Only a create gets here, because a set looks up the path first. etcd also counts it as a failed set.
     this.stats.add('setsFail');
     throw this.refused(counter, V2Code.notDir, made.at);
   }
@@ -289,20 +299,20 @@ export class V2Store {
   ): V2Event {
     const prevNode = viewNode(node, nowNs);
     const changed = this.keys.change(node.path, refresh ? node.value : value, expireNs);
-    // The event has the new index even where a directory keeps its own.
+    // The event has the new index, even though a directory keeps its old one.
     const view = { ...viewNode(changed, nowNs), modifiedIndex: this.currentIndex };
     return this.publish(this.event(action, view, prevNode, refresh));
   }
 
   /**
-   * Those who watch a node that goes with its directory get the directory's event. Who watches the removed node itself gets it as one
-   * of these and once more as a change of that path if the watch is a stream, as with etcd.
+   * Watchers of a deleted directory's descendants receive the directory's event. As in etcd, a streaming
+   * watcher of the deleted node itself receives the event twice.
    */
   private remove(action: V2Action, node: TreeNode, nowNs: bigint): V2Event {
     this.keys.remove(node);
     const bare = bareNode(node.path, this.currentIndex, node.createdIndex);
     const event = this.event(action, { ...bare, dir: isDirectory(node) }, viewNode(node, nowNs));
-    for (const gone of nodesUpTo(node)) this.hub.notifyAt(event, gone.path, true);
+    for (const gone of postOrderNodes(node)) this.hub.notifyAt(event, gone.path, true);
     return this.publish(event);
   }
 

@@ -1,8 +1,9 @@
 /**
- * The tree of the v2 store: nodes by their paths, and which of them expire next.
+ * The v2 store's tree: nodes by path, and their expiry order.
  *
- * A store and its clone share their nodes until one of them changes some. So nodes have owners: a tree changes only nodes that it made
- * itself and copies others first, from the root down to the change. To clone a store is to share its root and to give both sides a new owner.
+ * A store and its clone share nodes copy-on-write. Each node has an owner. A tree modifies only nodes that it
+ * owns, and first copies any others on the path from the root. Cloning shares the root and gives both trees a
+ * new owner.
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
@@ -10,7 +11,7 @@ import { SortedMap } from '../../base/sorted_map.ts';
 import { type NodeView, viewTree } from './event.ts';
 import { jsonLength, nsPerSecond } from './json.ts';
 
-/** 2000-01-01: what etcd makes with an earlier expiry never expires; such times come out of overflown TTLs. */
+/** 2000-01-01. etcd treats an earlier expiry, which results from TTL overflow, as no expiry. */
 const expireNsMin = 946_684_800_000_000_000n;
 
 export interface NewNode {
@@ -18,21 +19,24 @@ export interface NewNode {
   readonly dir: boolean;
   readonly value: ByteString;
   readonly expireNs: bigint | null;
-  /** A file that stands there is replaced. */
+  /** Whether to replace an existing file at the path. */
   readonly replace: boolean;
 }
 
-/** Why a node can't be made: a file stands above it, the path is taken, or taken by a directory, which is never replaced. */
-type Obstacle =
+/**
+ * Why a node cannot be created: an ancestor is a file, the path exists, or the path is a directory, which is
+ * never replaced.
+ */
+type CreateFailure =
   | { readonly kind: 'notDirectory'; readonly at: ByteString }
   | { readonly kind: 'taken' }
   | { readonly kind: 'isDirectory' };
 
-/** The tree, the index that counts its changes, and what is to expire when. All paths are clean. */
+/** The tree with its change index and expiry queue. All paths must be normalized with `cleanPath`. */
 export class Keyspace {
   private readonly tree: Tree;
   private index = 0;
-  /** Null: to be made from the tree when it is needed. */
+  /** Built lazily from the tree; null until needed. */
   private known: Expiries | null = null;
 
   constructor(namespaces: readonly ByteString[]) {
@@ -51,21 +55,21 @@ export class Keyspace {
     return this.expiries().size > 0;
   }
 
-  find(path: ByteString): TreeNode | DeadEnd {
+  find(path: ByteString): TreeNode | LookupFailure {
     return this.tree.find(path);
   }
 
-  /** About what the tree takes in a snapshot. */
+  /** Approximate size of the tree in a snapshot. */
   get bytes(): number {
     return this.tree.bytes;
   }
 
-  /** What a write may add to that, with the directories that it makes. */
+  /** Upper bound on how much a write increases `bytes`, including new parent directories. */
   bytesToWrite(path: ByteString, value: ByteString): number {
     const found = this.find(path);
-    if (!isDeadEnd(found) && !isDirectory(found))
+    if (!isLookupFailure(found) && !isDirectory(found))
       return Math.max(0, jsonLength(value) - jsonLength(found.value));
-    const firstNew = isDeadEnd(found) ? found.at : path;
+    const firstNew = isLookupFailure(found) ? found.at : path;
     let pathBytes = jsonLength(firstNew);
     let bytes = nodeBytes({ path: firstNew, value });
     for (const name of pathParts(path).slice(pathParts(firstNew).length)) {
@@ -75,7 +79,7 @@ export class Keyspace {
     return bytes;
   }
 
-  /** Takes on a tree whose nodes are never changed. */
+  /** Adopts another tree's root. Its nodes are copied before any change. */
   reset(root: DirectoryNode, index: number): void {
     this.tree.reset(root);
     this.index = index;
@@ -87,17 +91,17 @@ export class Keyspace {
     this.reset(other.tree.share(), other.index);
   }
 
-  /** Puts a new node, and the directories above it, into the tree under the next index. */
-  make({ path, dir, value, expireNs, replace }: NewNode): TreeNode | Obstacle {
+  /** Creates a node and any missing parents at the next index. */
+  make({ path, dir, value, expireNs, replace }: NewNode): TreeNode | CreateFailure {
     const next = this.index + 1;
     const slash = path.lastIndexOf('/');
     const directory = this.tree.makeDirectories(cleanPath(path.slice(0, slash) as ByteString), next);
-    if (isDeadEnd(directory)) return { kind: 'notDirectory', at: directory.at };
-    const standing = directory.children.get(path.slice(slash + 1) as ByteString);
-    if (standing !== undefined) {
+    if (isLookupFailure(directory)) return { kind: 'notDirectory', at: directory.at };
+    const existing = directory.children.get(path.slice(slash + 1) as ByteString);
+    if (existing !== undefined) {
       if (!replace) return { kind: 'taken' };
-      if (isDirectory(standing)) return { kind: 'isDirectory' };
-      this.forget(standing);
+      if (isDirectory(existing)) return { kind: 'isDirectory' };
+      this.forget(existing);
     }
     const until = expireNs !== null && expireNs < expireNsMin ? null : expireNs;
     const node = this.tree.put((owner) =>
@@ -108,7 +112,7 @@ export class Keyspace {
     return node;
   }
 
-  /** Changes an existing node under the next index. A directory keeps its own index: only its expiry changes. */
+  /** Updates an existing node at the next index. For a directory, only the expiry changes. */
   change(path: ByteString, value: ByteString, expireNs: bigint | null): TreeNode {
     this.index++;
     const node = this.tree.change(path);
@@ -123,11 +127,11 @@ export class Keyspace {
     return node;
   }
 
-  /** Takes a node out of the tree, with all below it, under the next index. */
+  /** Removes a node and its descendants at the next index. */
   remove(node: TreeNode): void {
     this.index++;
     this.tree.remove(node.path);
-    for (const gone of nodesUpTo(node)) this.forget(gone);
+    for (const gone of postOrderNodes(node)) this.forget(gone);
   }
 
   private forget(node: TreeNode): void {
@@ -135,44 +139,44 @@ export class Keyspace {
     this.tree.bytes -= nodeBytes(node);
   }
 
-  /** The first node to expire, if it does so at `cutoffNs` or before; else null. */
+  /** The next node to expire, or null if none expires by `cutoffNs`. */
   expired(cutoffNs: bigint): TreeNode | null {
     const path = this.expiries().first();
     if (path === null) return null;
     const node = this.tree.find(path);
-    assert(!isDeadEnd(node) && node.expireNs !== null, 'what is to expire is in the tree');
+    assert(!isLookupFailure(node) && node.expireNs !== null, 'a node in the expiry queue must be in the tree');
     return node.expireNs > cutoffNs ? null : node;
   }
 
   private expiries(): Expiries {
     if (this.known !== null) return this.known;
     const found = new Expiries();
-    for (const node of nodesUpTo(this.tree.root)) found.add(node);
+    for (const node of postOrderNodes(this.tree.root)) found.add(node);
     this.known = found;
     return found;
   }
 }
 
-/** Why a path leads nowhere: a name is missing, or a file stands where a directory is needed. */
-interface DeadEnd {
+/** Why a path lookup failed: a name is missing, or an ancestor is a file. */
+interface LookupFailure {
   readonly kind: 'missing' | 'notDirectory';
   readonly at: ByteString;
 }
 
-export function isDeadEnd(found: TreeNode | DeadEnd): found is DeadEnd {
+export function isLookupFailure(found: TreeNode | LookupFailure): found is LookupFailure {
   return 'kind' in found;
 }
 
-/** A node's fields in a snapshot, but for its path and value. */
+/** Approximate size of a node in a snapshot, excluding its path and value. */
 const emptyNodeBytes = 120;
 
 function nodeBytes({ path, value }: Pick<TreeNode, 'path' | 'value'>): number {
   return emptyNodeBytes + jsonLength(path) + jsonLength(value);
 }
 
-/** The nodes by their paths. All paths are clean. */
+/** The nodes by path. All paths must be normalized with `cleanPath`. */
 class Tree {
-  /** Of all nodes. */
+  /** Approximate snapshot size of all nodes. */
   bytes = 0;
   private owner: Owner = {};
   private top: DirectoryNode;
@@ -181,7 +185,7 @@ class Tree {
     this.top = makeDirectory(this.owner, rootPath, 0, null);
     for (const path of namespaces) {
       const name = pathParts(path)[0];
-      assert(name !== undefined && pathParts(path).length === 1, 'a namespace is a child of the root');
+      assert(name !== undefined && pathParts(path).length === 1, 'a namespace must be a child of the root');
       this.top.children.set(name, makeDirectory(this.owner, path, 0, null));
     }
     this.reset(this.top);
@@ -191,20 +195,23 @@ class Tree {
     return this.top;
   }
 
-  /** Puts another tree in this one's place; its nodes are shared, never changed. */
+  /** Adopts another tree's root. Its nodes are copied before any change. */
   reset(root: DirectoryNode): void {
     this.owner = {};
     this.top = root;
-    this.bytes = nodesUpTo(root).reduce((sum, node) => sum + nodeBytes(node), 0);
+    this.bytes = postOrderNodes(root).reduce((sum, node) => sum + nodeBytes(node), 0);
   }
 
-  /** The root, for another tree as well: from now on neither changes a node of it without a copy. */
+  /**
+   * Returns the root for sharing with another tree. From now on this tree also copies nodes before changing
+   * them.
+   */
   share(): DirectoryNode {
     this.owner = {};
     return this.top;
   }
 
-  find(path: ByteString): TreeNode | DeadEnd {
+  find(path: ByteString): TreeNode | LookupFailure {
     let node: TreeNode = this.top;
     for (const name of pathParts(path)) {
       if (!isDirectory(node)) return { kind: 'notDirectory', at: node.path };
@@ -216,10 +223,10 @@ class Tree {
   }
 
   /**
-   * The directory, to be changed; it and those above it are made with `index` where they are missing. A file on the way is a dead
-   * end, and nothing was made then.
+   * Returns a writable directory, creating it and missing parents at `index`. If a file is in the way,
+   * returns a failure and creates nothing.
    */
-  makeDirectories(path: ByteString, index: number): DirectoryNode | DeadEnd {
+  makeDirectories(path: ByteString, index: number): DirectoryNode | LookupFailure {
     let node = this.ownTop();
     for (const name of pathParts(path)) {
       const child = node.children.get(name);
@@ -235,7 +242,7 @@ class Tree {
     return node;
   }
 
-  /** Puts a new node under its path; its directory must exist. */
+  /** Inserts a new node. Its parent directory must exist. */
   put(make: (owner: Owner) => TreeNode): TreeNode {
     const node = make(this.owner);
     this.bytes += nodeBytes(node);
@@ -243,13 +250,13 @@ class Tree {
     return node;
   }
 
-  /** The node that stands at this path, as one that may be changed. */
+  /** Returns a writable version of the node at this path. */
   change(path: ByteString): TreeNode {
     if (path === rootPath) return this.ownTop();
     const parent = this.parentOf(path);
     const name = lastName(path);
     const node = parent.children.get(name);
-    assert(node !== undefined, 'a node that is changed exists');
+    assert(node !== undefined, 'the node to change must exist');
     const own = this.owned(node);
     if (own !== node) parent.children.set(name, own);
     return own;
@@ -257,14 +264,14 @@ class Tree {
 
   remove(path: ByteString): void {
     const removed = this.parentOf(path).children.delete(lastName(path));
-    assert(removed, 'a node that is removed exists');
+    assert(removed, 'the node to remove must exist');
   }
 
   private parentOf(path: ByteString): DirectoryNode {
     let node = this.ownTop();
     for (const name of pathParts(path).slice(0, -1)) {
       const child = node.children.get(name);
-      assert(child !== undefined && isDirectory(child), 'the directory of a node exists');
+      assert(child !== undefined && isDirectory(child), 'the parent directory must exist');
       const own = this.owned(child);
       if (own !== child) node.children.set(name, own);
       node = own;
@@ -287,7 +294,7 @@ function lastName(path: ByteString): ByteString {
   return path.slice(path.lastIndexOf('/') + 1) as ByteString;
 }
 
-/** The tree that made a node may change it; others copy the node first. */
+/** Identifies the tree that may modify a node. Other trees must copy the node first. */
 export type Owner = object;
 
 export interface TreeNode {
@@ -299,7 +306,7 @@ export interface TreeNode {
   expireNs: bigint | null;
   /** Empty for a directory. */
   value: ByteString;
-  /** Null for a file. Their order means nothing: see `sortedChildren`. */
+  /** Null for a file. Unordered: see `sortedChildren`. */
   readonly children: Map<ByteString, TreeNode> | null;
 }
 
@@ -337,7 +344,7 @@ export function makeDirectory(
   };
 }
 
-/** etcd walks a Go map, in no order; here the order of the names is the one that shows. */
+/** Children sorted by name. etcd iterates a Go map in random order; detcd sorts for determinism. */
 export function sortedChildren(node: DirectoryNode): readonly (readonly [ByteString, TreeNode])[] {
   return [...node.children].sort((a, b) => compareStrings(a[0], b[0]));
 }
@@ -345,7 +352,7 @@ export function sortedChildren(node: DirectoryNode): readonly (readonly [ByteStr
 const durationMax = (1n << 63n) - 1n;
 const durationMin = -(1n << 63n);
 
-/** Seconds left, a begun second counts whole; past due it goes below 0, cut towards 0. Go's durations end at 2^63 ns. */
+/** Remaining seconds, rounded up; negative once expired. Clamped to the range of a Go duration (2^63 ns). */
 function ttlSeconds(expireNs: bigint, nowNs: bigint): number {
   const left = expireNs - nowNs;
   const duration = left > durationMax ? durationMax : left < durationMin ? durationMin : left;
@@ -353,7 +360,7 @@ function ttlSeconds(expireNs: bigint, nowNs: bigint): number {
   return Number(duration / nsPerSecond + begun);
 }
 
-/** The node as of now; of a directory no more than that it is one. */
+/** A view of the node without its children. */
 export function viewNode(node: TreeNode, nowNs: bigint): NodeView {
   const dir = isDirectory(node);
   return {
@@ -368,7 +375,7 @@ export function viewNode(node: TreeNode, nowNs: bigint): NodeView {
   };
 }
 
-/** The node with what it holds, hidden nodes left out: its children, or, if `recursive`, all below. */
+/** A view of the node with its children, or all descendants if `recursive`. Hidden nodes are omitted. */
 export function listNode(whole: TreeNode, recursive: boolean, nowNs: bigint): NodeView {
   const below = (node: TreeNode): readonly TreeNode[] => {
     if (!isDirectory(node) || (node !== whole && !recursive)) return [];
@@ -378,11 +385,11 @@ export function listNode(whole: TreeNode, recursive: boolean, nowNs: bigint): No
   return viewTree(whole, (node) => viewNode(node, nowNs), below);
 }
 
-/** All nodes below a node, names in order, each directory after what it holds; the node itself comes last. */
-export function nodesUpTo(whole: TreeNode): readonly TreeNode[] {
+/** The subtree in post-order, with siblings sorted by name. The node itself comes last. */
+export function postOrderNodes(whole: TreeNode): readonly TreeNode[] {
   const found: TreeNode[] = [];
   const open = [whole];
-  // From the end to the beginning: each directory before what it holds, of which the last comes first.
+  // Build the reverse: pre-order, last child first.
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     found.push(node);
     if (isDirectory(node)) for (const [, child] of sortedChildren(node)) open.push(child);
@@ -390,13 +397,13 @@ export function nodesUpTo(whole: TreeNode): readonly TreeNode[] {
   return found.reverse();
 }
 
-/** Makes every time that RFC 3339 can name positive, so that the digits sort as the times do. */
+/** Offset that makes every RFC 3339 time positive, so that the padded digits sort chronologically. */
 const offsetNs = 100_000_000_000_000_000_000n;
 const digits = 22;
 
 /**
- * Nodes that expire, the earliest first. etcd leaves the order of equal times to its heap's history, which members needn't share;
- * here the path decides.
+ * The nodes with a TTL, earliest expiry first. Ties are ordered by path. In etcd they depend on the heap's
+ * history, which may differ between members.
  */
 class Expiries {
   private readonly paths = new SortedMap<string, ByteString>();
@@ -405,7 +412,7 @@ class Expiries {
     return this.paths.size;
   }
 
-  /** Nodes without an expiry are passed over. */
+  /** Ignores nodes without an expiry. */
   add(node: TreeNode): void {
     if (node.expireNs !== null) this.paths.set(sortKey(node.expireNs, node.path), node.path);
   }
@@ -431,7 +438,7 @@ function sortKey(expireNs: bigint, path: ByteString): string {
 
 export const rootPath = '/' as ByteString;
 
-/** The shortest absolute path that means the same: one slash between parts, no `.`, and `..` resolved (it stops at the root). */
+/** Normalizes to an absolute path: collapses slashes, drops `.` and resolves `..`, stopping at the root. */
 export function cleanPath(path: ByteString): ByteString {
   const parts: string[] = [];
   for (const part of path.split('/')) {
@@ -458,7 +465,7 @@ export function pathsDownTo(path: ByteString): readonly ByteString[] {
   return paths;
 }
 
-/** Names that start with `_` are hidden: lists and watches of a directory above pass them over. */
+/** Names that start with `_` are hidden from listings and watches of their ancestors. */
 function isHiddenName(name: ByteString): boolean {
   return name.startsWith('_');
 }

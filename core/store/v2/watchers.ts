@@ -1,14 +1,16 @@
 /**
- * Who watches what in the v2 store, and the latest events for those who come late.
+ * v2 watchers, and the event history for watches that start in the past.
  *
- * A watch from an index on looks into the history first, which holds the last 1000 events. After 1500 changes these are 501 to 1500:
+ * A watch with a start index first searches the history, which holds the last 1000 events. After 1500 changes
+ * those are 501 to 1500:
  *
- *     since 400     refused, error 401: an event it wants may be gone
- *     since 501     gets the first event from 501 on that concerns its path, or waits
+ *     since 400     error 401: a matching event may have been dropped
+ *     since 501     gets the first matching event at or after 501, or waits
  *     since 1501    waits
  *
- * Names that begin with `_` are hidden. A change of /a/_b/c reaches those who watch all below /a/_b, and not those who watch all below /a,
- * since a hidden name lies between. Only the history does not look at that: a watch that begins in the past may find it (as in etcd).
+ * Names that start with `_` are hidden. A change to /a/_b/c reaches a recursive watch on /a/_b, but not one
+ * on /a. As in etcd, the history search ignores this rule, so a watch that starts in the past may see hidden
+ * nodes.
  */
 import { assert } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
@@ -24,21 +26,21 @@ export interface WatchOptions {
   readonly sinceIndex: number;
 }
 
-/** Who watches what, and the latest events. */
+/** Dispatches events to watchers and records them in the history. */
 export class WatcherHub {
   readonly history = new EventHistory();
   /** By path, the oldest watcher first. */
   private readonly watchers = new Map<ByteString, Set<V2Watcher>>();
   private watching = 0;
 
-  /** Watchers that wait. */
+  /** Number of registered watchers. */
   get count(): number {
     return this.watching;
   }
 
   /**
-   * If the history holds a matching event, the watcher gets that one and no other, even as a stream (etcd); clients then watch from
-   * the next index on. Throws V2Error 401.
+   * Creates a watcher. As in etcd, if the history has a matching event, the watcher gets only that event,
+   * even in stream mode. The client then watches again from the next index. Throws V2Error 401.
    */
   watch(key: ByteString, options: WatchOptions, storeIndex: number): V2Watcher {
     const past = this.scan(key, options, storeIndex);
@@ -71,13 +73,13 @@ export class WatcherHub {
     for (const path of pathsDownTo(event.node.key)) this.notifyAt(event, path, false);
   }
 
-  /** Tells the watchers of this one path; `deleted`: the node there went with the event's. */
+  /** Notifies the watchers of one path. `deleted` is true if the event deleted the node at that path. */
   notifyAt(event: V2Event, path: ByteString, deleted: boolean): void {
     const watchers = this.watchers.get(path);
     if (watchers === undefined) return;
     const ownPath = event.node.key === path;
     if (!ownPath && isHiddenBelow(path, event.node.key)) return;
-    // A watcher may go meanwhile; none comes.
+    // Watchers may be removed during this loop, but none are added.
     for (const watcher of watchers) watcher.offer(event, ownPath, deleted);
   }
 
@@ -89,18 +91,18 @@ export class WatcherHub {
   }
 }
 
-/** Events that wait for a slow watcher; with one more it is removed (etcd). */
+/** Maximum number of queued events per watcher. As in etcd, a watcher that overflows is removed. */
 export const watcherEventsMax = 100;
 
 /** One watch. Its events queue here until `take` fetches them. */
 export class V2Watcher {
   readonly recursive: boolean;
-  /** Gets events until it is removed; otherwise one event ends it. */
+  /** If true, receives events until it is removed. Otherwise it ends after one event. */
   readonly stream: boolean;
   readonly sinceIndex: number;
   /** The store's index when the watch began (the v2 API's X-Etcd-Index). */
   readonly startIndex: number;
-  /** Called when an event came or the watcher was closed. It may take events, and must not use the store. */
+  /** Called when an event arrives or the watcher closes. It may call `take`, but must not use the store. */
   onReady: (() => void) | null = null;
   private readonly queue: V2Event[] = [];
   private removed = false;
@@ -123,12 +125,12 @@ export class V2Watcher {
     return this.queue.shift() ?? null;
   }
 
-  /** No event will come any more; those that wait can still be taken. */
+  /** True if no more events will arrive. Queued events can still be taken. */
   get isClosed(): boolean {
     return this.removed;
   }
 
-  /** It was removed because nobody took its events in time. */
+  /** True if the watcher was removed because its queue overflowed. */
   get isOverflown(): boolean {
     return this.overflown;
   }
@@ -141,7 +143,7 @@ export class V2Watcher {
     this.onReady?.();
   }
 
-  /** Offers an event; false if the watcher is not interested. For the store's hub. */
+  /** Called by the hub to deliver an event. Returns false if the event does not match. */
   offer(event: V2Event, ownPath: boolean, deleted: boolean): boolean {
     const wanted = (this.recursive || ownPath || deleted) && eventIndex(event) >= this.sinceIndex;
     if (!wanted || this.removed) return false;
@@ -154,7 +156,7 @@ export class V2Watcher {
     return true;
   }
 
-  /** Queues an event, and ends a watcher that waited for just one. */
+  /** Queues an event, and ends the watcher unless it is a stream. */
   push(event: V2Event): void {
     this.queue.push(event);
     if (this.stream) this.onReady?.();
@@ -165,9 +167,9 @@ export class V2Watcher {
 /** Events that etcd keeps for watches that start in the past. */
 export const historyCapacity = 1000;
 
-/** The ring as the snapshot holds it. */
+/** The ring buffer as stored in a snapshot. */
 export interface HistoryState {
-  /** As many as the capacity; null where no event was put yet. */
+  /** One slot per unit of capacity; null if empty. */
   readonly slots: readonly (V2Event | null)[];
   readonly size: number;
   /** Slot of the oldest event. */
@@ -178,7 +180,7 @@ export interface HistoryState {
   readonly lastIndex: number;
 }
 
-/** The latest events. Their indexes are consecutive, since whatever raises the store's index adds one. */
+/** The most recent events. Their indexes are consecutive, because every index increment adds one event. */
 export class EventHistory {
   private slots: (V2Event | null)[];
   private size = 0;
@@ -206,13 +208,14 @@ export class EventHistory {
     this.size++;
     this.lastIndex = eventIndex(event);
     const oldest = this.slots[this.front];
-    assert(oldest !== null && oldest !== undefined, 'the oldest event is there');
+    assert(oldest !== null && oldest !== undefined, 'the history must contain its oldest event');
     this.startIndex = eventIndex(oldest);
   }
 
   /**
-   * The first event from `index` on that a watch of this key would have got; null if it is still to come. Throws V2Error 401 if the
-   * events from there on are not kept any more. Unlike a watch that was there in time, it meets hidden nodes, too (as in etcd).
+   * Returns the first event at or after `index` that matches the key, or null if there is none yet. Throws
+   * V2Error 401 if `index` is older than the history. As in etcd, this matches hidden nodes too, unlike a
+   * live watch.
    */
   scan(key: ByteString, recursive: boolean, index: number): V2Event | null {
     if (index < this.startIndex) {
@@ -244,7 +247,7 @@ export class EventHistory {
   }
 }
 
-/** Of its keys and values in a snapshot. */
+/** Size of the event's keys and values in a snapshot. */
 function eventBytes(event: V2Event | null): number {
   const texts = [event?.node.key, event?.node.value, event?.prevNode?.key, event?.prevNode?.value];
   return texts.reduce((sum, text) => sum + (text ? jsonLength(text) : 0), 0);
@@ -255,7 +258,8 @@ function concerns(event: V2Event, key: ByteString, recursive: boolean): boolean 
   const { node, prevNode, action } = event;
   if (node.key === key) return true;
   if (recursive && node.key.startsWith(cleanPath(key) === '/' ? '/' : `${cleanPath(key)}/`)) return true;
-  // The watched key went with its directory. etcd compares text, not names: the end of `/a` is one for `/ab`, too.
+  // The watched key was deleted with its directory. etcd compares string prefixes, so deleting `/a` also
+  // matches `/ab`.
   return (
     (action === 'delete' || action === 'expire') && prevNode?.dir === true && key.startsWith(prevNode.key)
   );

@@ -1,8 +1,8 @@
-/** What clients and members say to each other about watches: etcdserverpb's requests and answers, and the events in them. */
+/** The watch protocol's messages: etcdserverpb requests and responses, and their events. */
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../mvcc/revision.ts';
 
-/** Kinds of events to leave out; a number has no name here and leaves out none. */
+/** An event type to filter out. An unknown enum value is kept as a number and filters nothing. */
 export type WatchFilter = 'NOPUT' | 'NODELETE' | number;
 
 /** etcdserverpb.WatchCreateRequest. */
@@ -12,14 +12,14 @@ export interface WatchCreateRequest {
   readonly range_end?: ByteString;
   /** First revision of interest, past or future; absent or 0: from now on. */
   readonly start_revision?: number;
-  /** True: answers without events now and then tell how far the watcher has come. */
+  /** If true, the watcher periodically gets an empty response that reports its progress. */
   readonly progress_notify?: boolean;
   readonly filters?: readonly WatchFilter[];
-  /** True: events carry the pair as it was before, unless that was compacted. */
+  /** If true, events include the previous pair, unless it was compacted. */
   readonly prev_kv?: boolean;
-  /** Absent or 0: the stream chooses. Unique within the stream. */
+  /** Must be unique within the stream. If absent or 0, the stream assigns one. */
   readonly watch_id?: number;
-  /** True: large answers may be split, even within a revision. */
+  /** If true, large responses may be split, even within a revision. */
   readonly fragment?: boolean;
 }
 
@@ -28,28 +28,31 @@ export type EventType = 'PUT' | 'DELETE';
 /** mvccpb.Event: one change of one key. Immutable, and shared by all watchers that get it. */
 export interface Event {
   readonly type: EventType;
-  /** After a delete it has the key and, as `mod_revision`, the delete's revision. */
+  /** For a delete, holds only the key and the delete's revision as `mod_revision`. */
   readonly kv: KeyValue;
   readonly prev_kv?: KeyValue;
 }
 
-/** etcdserverpb.WatchResponse, of whose header it knows the revision alone. */
+/** etcdserverpb.WatchResponse, with only the revision in place of the header. */
 export interface WatchResponse {
-  /** For the header. All events up to it have been sent if there are none here; 0 if the watcher was compacted away. */
+  /**
+   * The header revision. In a progress notification, all events up to it have been sent. 0 if the watcher was
+   * canceled by compaction.
+   */
   readonly revision: number;
-  /** `noWatchId`: no watcher in particular. */
+  /** `noWatchId` if the response is not for a specific watcher. */
   readonly watch_id: number;
-  /** True: the answer to a create request. */
+  /** True in the response to a create request. */
   readonly created: boolean;
-  /** True: the watcher is gone (or never was), nothing more will come for it. */
+  /** True if the watcher was canceled or its creation was rejected. No more responses follow. */
   readonly canceled: boolean;
-  /** If canceled because revisions it needs were compacted: the lowest revision that can be watched; else 0. */
+  /** If compaction canceled the watcher, the oldest revision that can still be watched; otherwise 0. */
   readonly compact_revision: number;
   readonly cancel_reason: ByteString;
-  /** True: the next answer goes on where this one ends. */
+  /** True if this response continues in the next one. */
   readonly fragment: boolean;
   readonly events: readonly Event[];
 }
 
-/** The watch id of answers that are about no watcher (clientv3.InvalidWatchID). */
+/** The watch id in responses that are not for a specific watcher (clientv3.InvalidWatchID). */
 export const noWatchId = -1;

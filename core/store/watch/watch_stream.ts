@@ -1,10 +1,13 @@
 /**
- * One client's stream of watches: its requests come in, answers wait here until the connection takes them.
+ * One client's watch stream. It handles requests and queues responses until the connection takes them.
  *
- * All answers leave in the order in which they were made, through one queue: a watcher's events come after its `created`, and progress
- * comes after the events that it covers. Two counters bound the queue. Events and progress of all watchers of the stream share the
- * channel; if it is full, the store keeps the events (see watchable_store.ts). Answers to the client's own requests have slots of their
- * own; if those are taken, the client's next request has to wait.
+ * All responses go through one FIFO queue, so a watcher's events follow its `created`, and a progress
+ * notification follows the events that it covers. Two counters bound the queue:
+ *
+ * - The channel holds events and progress for all watchers of the stream. When it is full, the store holds
+ *   the events (see watchable_store.ts).
+ * - The control buffer holds responses to create and cancel requests. When it is full, the next request
+ *   waits.
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText } from '../../base/bytes.ts';
@@ -32,12 +35,14 @@ import { type Event, noWatchId, type WatchCreateRequest, type WatchResponse } fr
 export class WatchStream implements WatcherOutput {
   private readonly host: WatchHost;
   private readonly watchers = new Map<number, Watcher>();
-  /** Ids of watchers that a compaction has ended. They stay taken until the client cancels them, too, as in etcd. */
+  /**
+   * Ids of watchers canceled by compaction. As in etcd, they stay reserved until the client cancels them too.
+   */
   private readonly ended = new Set<number>();
-  private queue: Queued[] = [];
+  private queue: QueuedResponse[] = [];
   private channelUsed = 0;
   private controlUsed = 0;
-  /** The rest of an answer that was split. */
+  /** Remaining fragments of a split response. */
   private fragments: WatchResponse[] = [];
   private nextId = 0;
   private isClosed = false;
@@ -46,7 +51,7 @@ export class WatchStream implements WatcherOutput {
 
   constructor(host: WatchHost, nowNs: number, random: Random) {
     this.host = host;
-    // Up to a tenth later, so that streams opened at the same time do not report at the same time.
+    // Add up to 10% jitter, so that streams opened together do not report progress together.
     const { progressIntervalMs } = host.limits;
     const jitterMs = random.below(Math.max(1, Math.floor(progressIntervalMs / 10)));
     this.progressIntervalNs = (progressIntervalMs + jitterMs) * nsPerMs;
@@ -55,27 +60,27 @@ export class WatchStream implements WatcherOutput {
 
   // --- the client's requests
 
-  /** False: the answers to earlier requests fill their buffer, so the next request has to wait. */
+  /** False while the control buffer is full. The next request must then wait. */
   get acceptsRequests(): boolean {
     return this.controlUsed < this.host.limits.controlSlots;
   }
 
-  /** Answers in the channel that the watchers share. */
-  get waitingAnswers(): number {
+  /** Number of responses in the channel. */
+  get queuedResponses(): number {
     return this.channelUsed;
   }
 
-  /** Answers to the client's own requests. */
-  get waitingControls(): number {
+  /** Number of responses in the control buffer. */
+  get queuedControls(): number {
     return this.controlUsed;
   }
 
   /**
-   * Creates a watcher and returns its id, or returns null if that can't be. Either way an answer is queued. Permissions are the
-   * caller's to check: see `refuse`.
+   * Creates a watcher and returns its id, or null if the request is invalid. Queues a response either way.
+   * The caller must check permissions: see `refuse`.
    */
   create(request: WatchCreateRequest): number | null {
-    // The lowest key stands for an empty one.
+    // An empty key means the lowest key.
     const key = request.key.length === 0 ? ('\0' as ByteString) : request.key;
     const range = keyRange(key, request.range_end);
     const startRevision = request.start_revision ?? 0;
@@ -114,13 +119,16 @@ export class WatchStream implements WatcherOutput {
     return this.watchers.has(id) || this.ended.has(id);
   }
 
-  /** Answers a create request with a refusal. */
+  /** Queues the rejection of a create request. */
   refuse(reason: ByteString): null {
     this.control(noWatchId, { created: true, canceled: true, cancel_reason: reason });
     return null;
   }
 
-  /** Cancels a watcher. What was queued for it before still leaves. An unknown id gets no answer, as in etcd. */
+  /**
+   * Cancels a watcher. Responses that are already queued are still sent. As in etcd, an unknown id gets no
+   * response.
+   */
   cancel(id: number): void {
     const watcher = this.watchers.get(id);
     if (watcher !== undefined) {
@@ -133,14 +141,14 @@ export class WatchStream implements WatcherOutput {
   }
 
   /**
-   * Queues one answer with the revision up to which all watchers of the stream have everything. Returns false, and queues
-   * nothing, if one of them lags or starts later, or the channel is full; etcd leaves such a request unanswered.
+   * Queues a progress notification for all watchers of the stream. Returns false and queues nothing if a
+   * watcher lags or starts in the future, or if the channel is full. etcd also ignores such a request.
    */
   requestProgress(): boolean {
     return this.offerProgress(this.watchers.values(), noWatchId);
   }
 
-  /** The client is gone. */
+  /** Removes all watchers and drops queued responses, after the client disconnected. */
   close(): void {
     if (this.isClosed) return;
     for (const watcher of this.watchers.values()) this.host.remove(watcher);
@@ -151,22 +159,22 @@ export class WatchStream implements WatcherOutput {
     this.host.closed(this);
   }
 
-  // --- what comes from the store
+  // --- callbacks from the store
 
   offerEvents(watcher: Watcher, events: readonly Event[], revision: number): boolean {
     const wanted = filterEvents(watcher, events);
     if (wanted.length === 0) return true;
     if (this.host.bugs.has('watch-splits-revision')) {
       for (const event of wanted)
-        this.push({ response: answer(watcher.id, revision, [event]), watcher, control: false });
+        this.push({ response: makeResponse(watcher.id, revision, [event]), watcher, control: false });
       this.channelUsed += wanted.length;
       return true;
     }
-    return this.offer(answer(watcher.id, revision, wanted), watcher);
+    return this.offer(makeResponse(watcher.id, revision, wanted), watcher);
   }
 
   offerCompacted(watcher: Watcher, compactRevision: number): boolean {
-    const response = { ...answer(watcher.id, 0), canceled: true, compact_revision: compactRevision };
+    const response = { ...makeResponse(watcher.id, 0), canceled: true, compact_revision: compactRevision };
     if (!this.offer(response, watcher)) return false;
     this.watchers.delete(watcher.id);
     this.ended.add(watcher.id);
@@ -175,12 +183,12 @@ export class WatchStream implements WatcherOutput {
 
   private offerProgress(watchers: Iterable<Watcher>, id: number): boolean {
     const revision = this.host.progressRevision(watchers);
-    return revision !== null && this.offer(answer(id, revision), null);
+    return revision !== null && this.offer(makeResponse(id, revision), null);
   }
 
   tickProgress(nowNs: number): void {
     if (nowNs < this.nextProgressNs) return;
-    // A host that comes late does not make up for what it missed.
+    // If the tick is late, skip the missed intervals.
     this.nextProgressNs += this.progressIntervalNs;
     if (this.nextProgressNs <= nowNs) this.nextProgressNs = nowNs + this.progressIntervalNs;
     for (const watcher of this.watchers.values()) {
@@ -195,7 +203,7 @@ export class WatchStream implements WatcherOutput {
   private control(watchId: number, fields: Partial<WatchResponse>): void {
     assert(this.acceptsRequests, 'a request came while the control buffer was full');
     this.controlUsed++;
-    const response = { ...answer(watchId, this.host.source.currentRevision), ...fields };
+    const response = { ...makeResponse(watchId, this.host.source.currentRevision), ...fields };
     this.push({ response, watcher: null, control: true });
   }
 
@@ -206,7 +214,7 @@ export class WatchStream implements WatcherOutput {
     return true;
   }
 
-  private push(queued: Queued): void {
+  private push(queued: QueuedResponse): void {
     assert(!this.isClosed, 'the stream is closed');
     if (!this.hasResponses) this.host.becameReady(this);
     this.queue.push(queued);
@@ -216,12 +224,12 @@ export class WatchStream implements WatcherOutput {
     return this.fragments.length > 0 || this.queue.length > 0;
   }
 
-  /** Takes up to `count` answers for the connection, oldest first; each frees its slot. */
+  /** Dequeues up to `count` responses, oldest first, and frees their slots. */
   takeResponses(count = Infinity): WatchResponse[] {
     const taken: WatchResponse[] = this.fragments.splice(0, count);
     let used = 0;
     for (; taken.length < count && used < this.queue.length; used++) {
-      const { response, watcher, control } = this.queue[used] as Queued;
+      const { response, watcher, control } = this.queue[used] as QueuedResponse;
       if (control) this.controlUsed--;
       else this.channelUsed--;
       if (watcher === null || response.events.length === 0) {
@@ -242,7 +250,7 @@ export class WatchStream implements WatcherOutput {
     return taken;
   }
 
-  /** Adds the pairs before the changes, as far as they are not compacted by now. */
+  /** Adds `prev_kv` to each event, unless the previous pair is compacted by now. */
   private withPrevious(response: WatchResponse): WatchResponse {
     const { source } = this.host;
     const events = response.events.map((event) => {
@@ -264,16 +272,16 @@ export class WatchStream implements WatcherOutput {
 /** Watchers that share an event also share its previous value, so the backend decodes it only once. */
 const eventsWithPrevious = new WeakMap<Event, Event>();
 
-/** An answer that waits for the connection. With a watcher, it may need work when it is sent. */
-interface Queued {
+/** A queued response. If it has a watcher, `prev_kv` and fragmentation are applied when it is dequeued. */
+interface QueuedResponse {
   readonly response: WatchResponse;
   readonly watcher: Watcher | null;
   /** Counts against the control buffer, not against the channel. */
   readonly control: boolean;
 }
 
-/** One shape for all answers, spelled out because there are many of them. */
-function answer(watch_id: number, revision: number, events: readonly Event[] = []): WatchResponse {
+/** Builds a response with every field set, so that all responses share one object shape. */
+function makeResponse(watch_id: number, revision: number, events: readonly Event[] = []): WatchResponse {
   return {
     revision,
     watch_id,
@@ -286,26 +294,28 @@ function answer(watch_id: number, revision: number, events: readonly Event[] = [
   };
 }
 
-/** Why a watcher is not created, in the texts that etcd puts into `cancel_reason`. */
+/** etcd's `cancel_reason` messages for a rejected create request. */
 const WatchErrors = {
   emptyRange: fromText('mvcc: watcher range is empty'),
   duplicateId: fromText('mvcc: duplicate watch ID provided on the WatchStream'),
-  /** A negative revision is before every compaction. */
+  /** A negative revision counts as compacted. */
   negativeRevision: fromText('etcdserver: mvcc: required revision has been compacted'),
 } as const;
 
 // --- one watcher
 
 /**
- * `synced`: has seen everything (or starts in the future) and gets changes as they happen.
- * `unsynced`: has to read old revisions first.
- * `victim`: its stream had no room for its events; they are kept until it has.
+ * The state of a watcher.
+ *
+ * - `synced`: it is up to date, or starts in the future, and gets changes as they happen.
+ * - `unsynced`: it must first read older revisions.
+ * - `victim`: its stream's channel was full, so the store holds its events until there is room.
  */
 type WatcherState = 'synced' | 'unsynced' | 'victim' | 'gone';
 
-/** Where a watcher's answers go. */
+/** The destination of a watcher's responses. */
 interface WatcherOutput {
-  /** False if all slots are taken: nothing was queued. */
+  /** Returns false and queues nothing if the channel is full. */
   offerEvents(watcher: Watcher, events: readonly Event[], revision: number): boolean;
   offerCompacted(watcher: Watcher, compactRevision: number): boolean;
 }
@@ -313,7 +323,7 @@ interface WatcherOutput {
 interface WatcherOptions {
   readonly id: number;
   readonly range: KeyRange;
-  /** As the client asked: 0 for "from now on". */
+  /** The requested start revision; 0 means from now on. */
   readonly startRevision: number;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -324,7 +334,9 @@ interface WatcherOptions {
 
 export interface Watcher extends WatcherOptions {
   readonly output: WatcherOutput;
-  /** The next revision to hand to the stream: all before were handed over, or are kept for it. */
+  /**
+   * The next revision to deliver. All earlier events were passed to the stream or are held as a victim batch.
+   */
   minRevision: number;
   state: WatcherState;
   /** No events were sent since the last progress interval began. */
@@ -335,27 +347,29 @@ function newWatcher(options: WatcherOptions, output: WatcherOutput): Watcher {
   return { output, minRevision: options.startRevision, state: 'gone', silent: true, ...options };
 }
 
-/** The events that the watcher's filters leave. */
+/** The events that pass the watcher's filters. */
 function filterEvents(watcher: Watcher, events: readonly Event[]): readonly Event[] {
   if (!watcher.noPut && !watcher.noDelete) return events;
   return events.filter((event) => !(event.type === 'PUT' ? watcher.noPut : watcher.noDelete));
 }
 
-/** Whether the put made the key, so that there is nothing before it. */
+/** Whether the event created the key, so that it has no previous pair. */
 function isCreation(event: Event): boolean {
   return event.type === 'PUT' && event.kv.create_revision === event.kv.mod_revision;
 }
 
-// --- answers that are too large for one message
+// --- fragmenting large responses
 
-/** Splits an answer that would be larger than `bytesMax` between events. All parts but the last are marked as fragments. */
+/**
+ * Splits a response larger than `bytesMax` at event boundaries. All parts but the last have `fragment` set.
+ */
 function fragmentsOf(response: WatchResponse, bytesMax: number): WatchResponse[] {
   const parts: Event[][] = [];
   let part: Event[] = [];
   let bytes = headBytes;
   for (const event of response.events) {
     const size = eventBytes(event);
-    // A single event can't be split: it goes out alone, however large.
+    // An event cannot be split, so an oversized event is sent alone.
     if (part.length > 0 && bytes + size >= bytesMax) {
       parts.push(part);
       part = [];
@@ -368,7 +382,7 @@ function fragmentsOf(response: WatchResponse, bytesMax: number): WatchResponse[]
   return parts.map((events, i) => ({ ...response, events, fragment: i < parts.length - 1 }));
 }
 
-/** Room for the header and the other fields. */
+/** Allowance for the header and other fields. */
 const headBytes = 64;
 
 const writer = new ProtobufWriter();
@@ -379,16 +393,16 @@ function fieldBytes(kv: KeyValue): number {
   return 1 + varintSize(writer.length) + writer.length;
 }
 
-/** Bytes that the event takes in an encoded answer. */
+/** Size of the event in an encoded response. */
 function eventBytes(event: Event): number {
   const type = event.type === 'PUT' ? 0 : 2;
   const body = type + fieldBytes(event.kv) + (event.prev_kv === undefined ? 0 : fieldBytes(event.prev_kv));
   return 1 + varintSize(body) + body;
 }
 
-// --- what a stream needs
+// --- dependencies of a stream
 
-/** What a stream needs of the watchable store. */
+/** The part of the watchable store that a stream uses. */
 export interface WatchHost {
   readonly source: WatchSource;
   readonly limits: WatchLimits;
@@ -400,33 +414,36 @@ export interface WatchHost {
   closed(stream: WatchStream): void;
 }
 
-/** What watching needs of the key-value store. */
+/** The part of the key-value store that watches use. */
 export interface WatchSource {
   readonly currentRevision: number;
-  /** The last compaction; -1 if there was none. Changes from there on are complete. */
+  /** The last compact revision, or -1. The history is complete from that revision on. */
   readonly compactRevision: number;
-  /** Visits the changes with lowRevision <= revision < highRevision in order. The visitor returns false to stop. */
+  /**
+   * Visits the changes with lowRevision <= revision < highRevision in order. The visitor returns false to
+   * stop.
+   */
   visitChanges(lowRevision: number, highRevision: number, visitor: (record: RevisionRecord) => boolean): void;
   /** The pair as of a revision; undefined if there was none, or if that was compacted. */
   pairAt(key: ByteString, revision: number): KeyValue | undefined;
 }
 
-/** The bounds of watching; smaller ones bring out sooner what happens at them. */
+/** Watch limits. Tests use smaller values to reach the overflow paths sooner. */
 export interface WatchLimits {
-  /** Answers that wait in a stream's channel, shared by its watchers. */
+  /** Capacity of a stream's channel, which its watchers share. */
   readonly channelSlots: number;
-  /** Answers to the client's own requests that wait apart from them. */
+  /** Capacity of a stream's control buffer. */
   readonly controlSlots: number;
-  /** Watchers that one round brings up to date. */
+  /** Maximum number of unsynced watchers handled per round. */
   readonly watchersPerSync: number;
-  /** Revisions that a watcher gets in one round. */
+  /** Maximum number of revisions that a watcher gets per round. */
   readonly batchRevisionsMax: number;
   readonly progressIntervalMs: number;
-  /** Answers above this are split for clients that asked for fragments. */
+  /** Larger responses are split if the client enabled `fragment`. */
   readonly responseBytesMax: number;
 }
 
-/** etcd's. */
+/** etcd's defaults. */
 export const watchLimits: WatchLimits = {
   channelSlots: watchChannelSlots,
   controlSlots: watchControlSlots,

@@ -1,20 +1,22 @@
 /**
- * Which watcher gets which events, and when (etcd: watchableStore).
+ * Delivers events to watchers (etcd: watchableStore). A watcher is in one of three states:
  *
- * A watcher is in one of three states. `synced`: it has seen everything and gets changes as they happen. `unsynced`: it reads old revisions
- * from the store, in rounds that serve many watchers with one pass. `victim`: the store keeps events that its client's channel had no room
- * for. With the store at 100, a client asks for a from 40 on; a is changed all the time:
+ * - `synced`: it is up to date and gets changes as they happen.
+ * - `unsynced`: it reads older revisions from the store, in rounds that serve many watchers with one scan.
+ * - `victim`: its client's channel was full, so the store holds its events.
+ *
+ * Example: the store is at revision 100, and a client watches a frequently changing key from revision 40.
  *
  *     create          unsynced, needs 40 next
  *     next round      gets the events of 40 to 100, needs 101 next: synced
- *     a put at 101    gets it at once, needs 102
- *     a put at 102    its channel is full: a victim that keeps this event, and needs 103 after it
- *     103 and 104     pass it by
- *     room again      gets 102; it needs 103 and the store is at 104: unsynced once more
+ *     put at 101      gets it immediately, needs 102
+ *     put at 102      the channel is full: victim holding this event, needs 103 next
+ *     103 and 104     not delivered
+ *     channel drains  gets 102; needs 103 but the store is at 104: unsynced again
  *     next round      gets 103 and 104: synced
  *
- * What must never break: all events below a watcher's `minRevision` were sent, wait in its stream's channel, or are kept for it as a
- * victim. So none is lost and none comes twice.
+ * Invariant: every event below a watcher's `minRevision` was sent, is in its stream's channel, or is held as
+ * its victim batch. So no event is lost or duplicated.
  */
 import { assert, fail } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
@@ -32,9 +34,13 @@ import {
 } from './watch_stream.ts';
 
 /**
- * The host calls `onWrite` at the end of every write transaction, `syncUnsynced` every `watchSyncIntervalMs`, `syncVictims` every
- * `watchVictimIntervalMs` while there are any, and `tickProgress` now and then. It sends what the streams of `takeReadyStreams` have, as
- * fast as each client takes it.
+ * The host must:
+ *
+ * - call `onWrite` at the end of every write transaction;
+ * - call `syncUnsynced` every `watchSyncIntervalMs`, and `syncVictims` every `watchVictimIntervalMs`, while
+ *   there are such watchers;
+ * - call `tickProgress` periodically;
+ * - send the responses of the streams from `takeReadyStreams` as fast as each client accepts them.
  */
 export class WatchableStore implements WatchHost {
   readonly source: WatchSource;
@@ -57,14 +63,14 @@ export class WatchableStore implements WatchHost {
 
   // --- streams
 
-  /** A client has opened a stream. The random numbers spread the streams' progress reports. */
+  /** Opens a stream for a client. `random` jitters its progress notifications. */
   openStream(nowNs: number, random: Random): WatchStream {
     const stream = new WatchStream(this, nowNs, random);
     this.streams.add(stream);
     return stream;
   }
 
-  /** For metrics: how full they are. */
+  /** The open streams, for metrics. */
   get openStreams(): Iterable<WatchStream> {
     return this.streams;
   }
@@ -78,14 +84,14 @@ export class WatchableStore implements WatchHost {
     this.ready.add(stream);
   }
 
-  /** Streams that got something to send since the last call and had nothing before, in that order. */
+  /** The streams whose queue became non-empty since the last call, in that order. */
   takeReadyStreams(): WatchStream[] {
     const ready = [...this.ready];
     this.ready = new Set();
     return ready;
   }
 
-  /** Reports the revision to watchers that asked for it and were silent for a whole interval. */
+  /** Sends progress notifications to `progress_notify` watchers that had no events for a whole interval. */
   tickProgress(nowNs: number): void {
     for (const stream of this.streams) stream.tickProgress(nowNs);
   }
@@ -114,21 +120,21 @@ export class WatchableStore implements WatchHost {
   private enter(state: 'synced' | 'unsynced', watcher: Watcher): void {
     assert(
       state !== 'synced' || watcher.minRevision > this.source.currentRevision,
-      'who is synced has seen everything',
+      'a synced watcher must be past the current revision',
     );
     watcher.state = state;
     (state === 'synced' ? this.synced : this.unsynced).add(watcher);
   }
 
-  /** Keeps events for which the stream had no room. */
+  /** Makes the watcher a victim and holds the events that its stream had no room for. */
   private keep(watcher: Watcher, batch: EventBatch): void {
     this.remove(watcher);
     watcher.state = 'victim';
     this.victims.set(watcher, batch);
   }
 
-  /** A synced watcher needs nothing up to the revision any more; one that waits for a later revision goes on waiting. */
-  private sawEverything(watcher: Watcher, revision: number): void {
+  /** Advances `minRevision` past `revision`. A watcher that starts at a later revision is not moved back. */
+  private advancePast(watcher: Watcher, revision: number): void {
     if (watcher.state === 'synced' && this.bugs.has('watch-back-in-time')) return;
     const waitsFor = this.bugs.has('watch-future-rewound') ? 0 : watcher.minRevision;
     watcher.minRevision = Math.max(waitsFor, revision + 1);
@@ -146,40 +152,41 @@ export class WatchableStore implements WatchHost {
     return this.victims.size;
   }
 
-  /** For showing the store: the synced, then the unsynced, then the victims, each in the order in which they came to be so. */
+  /** For inspection: the synced, then the unsynced, then the victim watchers. */
   *watchers(): IterableIterator<Watcher> {
     yield* this.synced.watchers();
     yield* this.unsynced.watchers();
     yield* this.victims.keys();
   }
 
-  /** For audits: why a watcher might not be found by its keys; null if all would. */
-  disorder(): string | null {
+  /** For audits: describes an inconsistency in the watcher range trees, or returns null. */
+  findInconsistency(): string | null {
     return this.synced.isInOrder && this.unsynced.isInOrder
       ? null
-      : 'the ranges of watchers are out of order';
+      : 'a watcher range tree is inconsistent';
   }
 
-  // --- what the store does
+  // --- callbacks from the key-value store
 
-  /** A write transaction made a new revision. Comes before anything else can happen to the store. */
+  /** Notifies synced watchers of a new revision. Must be called before the store changes again. */
   onWrite(revision: number, changes: readonly RevisionRecord[]): void {
     if (revision <= this.seenRevision) fail(`revision ${revision} comes after ${this.seenRevision}`);
     this.seenRevision = revision;
     visitBatches(this.synced, revision, changes, (watcher, batch) => {
       if (!watcher.output.offerEvents(watcher, batch.events, revision)) this.keep(watcher, batch);
-      // For a victim, too: its batch is on its way, and must not be read from history once more.
-      this.sawEverything(watcher, revision);
+      // Advance a victim too. Its batch is held and must not be read from history again.
+      this.advancePast(watcher, revision);
     });
   }
 
   /**
-   * The store was replaced by a snapshot. What happened in between reached no watcher, so all have to read it from history;
-   * what they had seen before, they do not need any more, whatever the snapshot has compacted.
+   * Handles the replacement of the store by a snapshot. All synced watchers become unsynced, to read the
+   * skipped revisions from history. Each first advances past the revisions that it had seen, so that their
+   * compaction does not cancel it.
    */
   onRestore(): void {
     for (const watcher of this.synced.watchers()) {
-      this.sawEverything(watcher, this.seenRevision);
+      this.advancePast(watcher, this.seenRevision);
       this.synced.delete(watcher);
       this.enter('unsynced', watcher);
     }
@@ -188,7 +195,7 @@ export class WatchableStore implements WatchHost {
 
   // --- catching up
 
-  /** Brings a round of unsynced watchers up to date, or one batch further. */
+  /** Runs one round: each chosen unsynced watcher catches up, or advances by one batch. */
   syncUnsynced(): void {
     if (this.unsynced.size === 0) return;
     const { currentRevision } = this.source;
@@ -197,7 +204,7 @@ export class WatchableStore implements WatchHost {
     for (const watcher of chosen.watchers()) {
       const batch = batches.get(watcher);
       const moreRevision = batch?.moreRevision ?? 0;
-      if (moreRevision === 0) this.sawEverything(watcher, currentRevision);
+      if (moreRevision === 0) this.advancePast(watcher, currentRevision);
       else watcher.minRevision = moreRevision;
       const { output } = watcher;
       if (batch !== undefined && !output.offerEvents(watcher, batch.events, currentRevision)) {
@@ -210,8 +217,8 @@ export class WatchableStore implements WatchHost {
   }
 
   /**
-   * Takes the next watchers in turn and cancels those that need compacted revisions. One of them whose channel is full stays
-   * as it is, and gets its cancellation in a later round (etcd issue 17529).
+   * Picks the next watchers round-robin, and cancels those that need compacted revisions. If such a watcher's
+   * channel is full, it stays unsynced and is canceled in a later round (etcd issue 17529).
    */
   private choose(): WatcherGroup {
     const chosen = new WatcherGroup();
@@ -237,21 +244,22 @@ export class WatchableStore implements WatchHost {
     let low = currentRevision + 1;
     for (const watcher of chosen.watchers()) low = Math.min(low, watcher.minRevision);
     const collector = new BatchCollector(chosen, this.limits.batchRevisionsMax);
-    // Below 1 only with a planted bug. As bytes a negative revision comes after all others, so the round finds nothing (etcd #20709).
+    // `low` is below 1 only with an injected bug. An encoded negative revision sorts last, so the scan finds
+    // nothing (etcd #20709).
     if (low > 0 && low <= currentRevision) {
       this.source.visitChanges(low, currentRevision + 1, (record) => collector.add(record));
     }
     return collector.batches;
   }
 
-  /** Tries again to hand over what victims' streams had no room for, oldest first. */
+  /** Retries the delivery of victims' batches, oldest first. */
   syncVictims(): void {
     if (this.victims.size === 0) return;
     const { currentRevision } = this.source;
     for (const [watcher, batch] of this.victims) {
       if (!watcher.output.offerEvents(watcher, batch.events, watcher.minRevision - 1)) continue;
       this.victims.delete(watcher);
-      // Changes went by while it was a victim.
+      // It may have missed changes while it was a victim.
       this.enter(watcher.minRevision <= currentRevision ? 'unsynced' : 'synced', watcher);
     }
   }
@@ -259,8 +267,8 @@ export class WatchableStore implements WatchHost {
   // --- progress
 
   /**
-   * The revision up to which all of the watchers have been given everything, or null if one lags or starts later. The answer
-   * must go through the channel, after the events.
+   * The revision up to which all these watchers have all their events, or null if one lags or starts in the
+   * future. The notification must go through the channel, so that it follows the events.
    */
   progressRevision(watchers: Iterable<Watcher>): number | null {
     const { currentRevision } = this.source;
@@ -272,10 +280,10 @@ export class WatchableStore implements WatchHost {
   }
 }
 
-/** Events for one watcher, in order, with all of a revision or none of it. */
+/** Events for one watcher, in order. A batch never splits a revision. */
 interface EventBatch {
   readonly events: readonly Event[];
-  /** The batch was full before this revision: go on from here. 0: it holds everything. */
+  /** If the batch filled up, the revision to continue from; otherwise 0. */
   readonly moreRevision: number;
 }
 
@@ -285,7 +293,7 @@ interface GrowingBatch extends EventBatch {
   revisions: number;
 }
 
-/** Gives each watcher its batch of what happens now. The changes share one revision. The visitor may change the group. */
+/** Calls `visitor` with each watcher's events for one new revision. The visitor may change the group. */
 function visitBatches(
   group: WatcherGroup,
   revision: number,
@@ -293,7 +301,7 @@ function visitBatches(
   visitor: (watcher: Watcher, batch: EventBatch) => void,
 ): void {
   const [lone] = changes;
-  // The most frequent case: all its watchers share one batch.
+  // Fast path for a single change: all its watchers share one batch.
   if (lone !== undefined && changes.length === 1) {
     const batch = { events: [eventOf(lone)], moreRevision: 0 };
     const watchers: Watcher[] = [];
@@ -316,7 +324,7 @@ function visitBatches(
   for (const [watcher, events] of eventsOf) visitor(watcher, { events, moreRevision: 0 });
 }
 
-/** Collects batches out of history; feed it records in order. */
+/** Builds per-watcher batches from history. Records must be added in revision order. */
 class BatchCollector {
   readonly batches = new Map<Watcher, EventBatch>();
   private readonly group: WatcherGroup;
@@ -328,7 +336,7 @@ class BatchCollector {
     this.revisionsMax = revisionsMax;
   }
 
-  /** Returns false if no watcher of the group can take more. */
+  /** Returns false once every watcher's batch is full. */
   add(record: RevisionRecord): boolean {
     const { main } = record.revision;
     let event: Event | null = null;
@@ -360,18 +368,18 @@ class BatchCollector {
 
 function eventOf(record: RevisionRecord): Event {
   if (!record.tombstone) return { type: 'PUT', kv: record.kv };
-  // Only the key is stored of a delete; watchers get its revision as well.
+  // A tombstone stores only the key. Watchers also get the delete's revision.
   return { type: 'DELETE', kv: { ...record.kv, mod_revision: record.revision.main } };
 }
 
 // --- finding the watchers of a key
 
 /**
- * Watchers that can be found by a key they watch. Every order here is that of adding, or of the ranges.
+ * A set of watchers, indexed by the keys that they watch. Iteration order is deterministic.
  *
- * Most watchers watch one key; they are found by its name. Those of a range are in a tree of ranges, ordered by where they begin. Each node
- * knows the highest end below it, so that whole branches are passed over. With watchers of [a, c), [b, z) and [m, p), a change of q visits
- * [b, z) alone: nothing around [m, p) reaches as far as q.
+ * Single-key watchers are in a hash map. Range watchers are in an interval tree ordered by range start. Each
+ * node stores the highest end in its subtree, so a lookup can skip whole subtrees. With watchers on [a, c),
+ * [b, z) and [m, p), a change to q visits only [b, z).
  */
 class WatcherGroup {
   private readonly all = new Set<Watcher>();
@@ -414,7 +422,7 @@ class WatcherGroup {
     if (same?.size === 0) this.byRange.delete(range.low, range.high);
   }
 
-  /** Makes the watcher the last in order. */
+  /** Moves the watcher to the end of the iteration order. */
   moveToEnd(watcher: Watcher): void {
     if (this.all.delete(watcher)) this.all.add(watcher);
   }
@@ -429,7 +437,7 @@ class WatcherGroup {
   }
 }
 
-/** Null: no end. */
+/** The end of a range; null is unbounded. */
 type End = ByteString | null;
 
 interface Node<Value> {
@@ -439,22 +447,22 @@ interface Node<Value> {
   readonly priority: number;
   left: Node<Value> | null;
   right: Node<Value> | null;
-  /** The highest end in this subtree: nothing in it covers a key from there on. */
+  /** The highest end in this subtree. No range in it covers a key >= `maxHigh`. */
   maxHigh: End;
 }
 
 type Subtree<Value> = Node<Value> | null;
 
 /**
- * Values by key range [low, high), found by a key that the range covers: a treap, ordered by (low, high), whose nodes know the
- * highest end below them. Priorities are hashes of a serial number, so the shape, like everything here, is the same in every
- * run. Finding takes O(log n) for each range found.
+ * An interval tree that maps key ranges [low, high) to values. It is a treap ordered by (low, high), and each
+ * node stores the highest end in its subtree. Priorities are hashes of a serial number, so the shape is
+ * deterministic. A lookup takes O(log n) per matching range.
  */
 export class RangeTree<Value> {
   private root: Subtree<Value> = null;
   private serial = 0;
 
-  /** Whether no node has an end above what those over it know. */
+  /** Whether every node's `maxHigh` bounds all ends in its subtree. */
   get isInOrder(): boolean {
     const isBelow = (node: Subtree<Value>, bound: End): boolean =>
       node === null ||
@@ -485,7 +493,10 @@ export class RangeTree<Value> {
     this.root = remove(this.root, low, high);
   }
 
-  /** Visits the values of all ranges that cover the key, in the order of the ranges. The visitor must not change the tree. */
+  /**
+   * Visits the values of all ranges that cover the key, in the order of the ranges. The visitor must not
+   * change the tree.
+   */
   visit(key: ByteString, visitor: (value: Value) => void): void {
     visitCovering(this.root, key, visitor);
   }
@@ -510,7 +521,7 @@ function insert<Value>(node: Subtree<Value>, fresh: Node<Value>): Node<Value> {
   return updated(node);
 }
 
-/** What is before the new range, and what is after it. */
+/** Splits a subtree into the nodes before and after `at`. */
 function split<Value>(node: Subtree<Value>, at: Node<Value>): [Subtree<Value>, Subtree<Value>] {
   if (node === null) return [null, null];
   if (compareRanges(at.low, at.high, node) < 0) {

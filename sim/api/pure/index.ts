@@ -1,4 +1,7 @@
-/** The part of `detcd` that needs no Node: what defines scenarios, services and runtimes. Browsers get only this. */
+/**
+ * The part of `detcd` that needs no Node: what defines scenarios, services and runtimes. Browsers get only
+ * this.
+ */
 import type { Machines, Scenario } from '../../run/scenario.ts';
 import type { EtcdService } from '../../services/etcd/service.ts';
 
@@ -12,8 +15,8 @@ export { field, type Fields, type MachineList, type MachineRef, type ValuesOf } 
 export type { ScheduledFault } from '../../faults/schedule.ts';
 export { type GroupView, type Nemesis, usualDisk } from '../../faults/nemesis.ts';
 export {
-  type Answer,
-  type AskOptions,
+  type RequestResult,
+  type RequestOptions,
   type Client,
   type ClientPool,
   type FetchOptions,

@@ -65,7 +65,9 @@ const links = z.strictObject({
   reorderPer10k: per10k,
 } satisfies ShapeOf<LinkParameters>);
 
-/** Every field is optional. It also accepts a complete scenario, so that users can vary one of the catalogue. */
+/**
+ * Every field is optional. It also accepts a complete scenario, so that users can vary one of the catalogue.
+ */
 export const scenarioSchema: z.ZodObject = z
   .strictObject({
     name: z.string().regex(/^[a-z0-9]+(?:-[a-z0-9]+)*$/, "lower-case words joined by '-'"),
@@ -108,7 +110,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
   return {
     // A default name does not seed the run, so that renaming the file changes nothing.
     ...(name === undefined && { seedPrefix: '' }),
-    // Calling a helper without `yield*` leaves no other sign. A workload without a parameter means to be idle.
+    // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
     expectsRequests: workload !== undefined && workload.length > 0,
     ...given,
     name: name ?? defaultName,

@@ -1,18 +1,21 @@
 /**
- * Reads EDN, Clojure's data, in all the forms in which histories come: a value behind the other or all in one vector or list, with comments, `#_`
- * before what does not count, records with their tag, sets. JSON is read as EDN whose colons are white space, so that both keep to the same
- * bounds, and whatever reads one reads the other.
+ * Parses EDN, Clojure's data format, as it appears in history files: a sequence of values or one enclosing
+ * vector or list, with comments, `#_` discards, tagged records and sets. JSON is parsed as EDN with colons
+ * treated as whitespace, so both formats share the same limits and readers.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { nestingMax } from '../../../core/limits.ts';
-import { endOfString } from '../../../sim/trace/outside.ts';
+import { endOfString } from '../../trace/untrusted_input.ts';
 import { excerpt, HistoryFormatError } from './file_reading.ts';
 
-/** Keywords with their colon, symbols and integers that no double holds are strings; texts are objects; lists, vectors and sets are arrays. */
+/**
+ * An EDN value. Keywords (with their colon), symbols and unsafe integers are JavaScript strings. EDN strings
+ * are `{ text }` objects. Lists, vectors and sets are arrays.
+ */
 export type Edn =
   null | boolean | number | string | { readonly text: string } | readonly Edn[] | ReadonlyMap<string, Edn>;
 
-/** As it stood in the file, more or less. */
+/** Formats a value approximately as it appeared in the file. */
 export function asWritten(value: Edn): string {
   if (value === null) return 'nil';
   if (typeof value !== 'object') return String(value);
@@ -25,12 +28,15 @@ export function asWritten(value: Edn): string {
 /** The arrays that were written as sets. */
 const sets = new WeakSet<object>();
 
-/** Where a text is expected: its letters. */
+/** Returns the content of an EDN string, or `identityOf` any other value. */
 export function textOf(value: Edn): string {
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : identityOf(value);
 }
 
-/** The same for equal values and for no others: maps and sets have no order, "1" is not 1, and ":a" not :a. */
+/**
+ * Returns a canonical string that is equal only for equal values. Maps and sets are unordered, "1" differs
+ * from 1, and ":a" differs from :a.
+ */
 export function identityOf(value: Edn): string {
   if (value === null || typeof value !== 'object') return String(value);
   if ('text' in value) return JSON.stringify(value.text);
@@ -58,7 +64,7 @@ export function parseEdn(line: number, text: string): Edn {
   return value;
 }
 
-/** Reads the value that a line begins with. What follows behind white space need not be EDN. */
+/** Parses the value at the start of a line. The rest of the line, after whitespace, need not be EDN. */
 export function parseEdnStart(line: number, text: string): { readonly value: Edn; readonly rest: string } {
   const reader = new EdnReader(line, text, 'the end of the line');
   const value = reader.value();
@@ -67,7 +73,10 @@ export function parseEdnStart(line: number, text: string): { readonly value: Edn
   return { value, rest: rest.trim() };
 }
 
-/** Calls back with every value of a file and the line in which it begins; those of one vector or list that holds them all. */
+/**
+ * Calls `visitor` with each top-level value and its starting line. If one vector or list encloses the whole
+ * file, visits its items instead.
+ */
 export function visitEdn(text: string, visitor: (value: Edn, line: number) => void, isJson = false): void {
   const reader = new EdnReader(1, text, 'the end of the file', isJson);
   const isInOne = reader.open();
@@ -79,7 +88,10 @@ export function visitEdn(text: string, visitor: (value: Edn, line: number) => vo
   if (isInOne) reader.fail('the end of the vector');
 }
 
-/** What a file holds if it begins with a map, be it in a list of all and behind comments: EDN, JSON or something else. */
+/**
+ * Detects whether a file of maps is EDN or JSON, skipping comments and an enclosing list. Returns null if the
+ * file does not start with a map.
+ */
 export function mapsIn(text: string): 'EDN' | 'JSON' | null {
   try {
     const reader = new EdnReader(1, text, 'the end of the file');
@@ -87,13 +99,13 @@ export function mapsIn(text: string): 'EDN' | 'JSON' | null {
     const first = /^(?:#[\w.-]+\s*)?\{\s*([:"])/.exec(reader.upcoming())?.[1];
     return first === undefined ? null : first === ':' ? 'EDN' : 'JSON';
   } catch (error) {
-    // What `#_` leaves out has to be whole, too.
+    // Skipping a `#_` discard parses the discarded value, which may be malformed.
     if (error instanceof HistoryFormatError) return null;
     throw error;
   }
 }
 
-/** A character may be a bracket: `\(`. */
+/** Matches an atom. A character literal may be a bracket: `\(`. */
 const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
 const tag = /#[\w./:$-]*/y;
 /** White space and commas, or a comment. */
@@ -101,15 +113,16 @@ const space = /[\s,]+|;[^\n]*/y;
 const jsonSpace = /[\s,:]+/y;
 
 /**
- * A list as it was last read, without its brackets, and where each of its items ends. Histories of lists show the same beginning over and over:
- * it is compared, which costs next to nothing, and not read again.
+ * Caches the last list parsed for a key: its source without brackets, and the end offset of each item.
+ * List-append histories repeat the same prefix many times, and comparing the prefix is much cheaper than
+ * parsing it again.
  */
 interface GrownList {
   text: string;
   readonly ends: number[];
   readonly items: number[];
-  /** As it was last handed out. */
-  shown: readonly number[];
+  /** The array most recently returned for this list. */
+  lastReturned: readonly number[];
 }
 
 const codeOf = (character: string): number => character.charCodeAt(0);
@@ -120,20 +133,20 @@ function isWordEnd(code: number): boolean {
   return code === blank || code === comma || code === closeSquare || code === closeCurly || code === newline;
 }
 
-/** Of a-z, the hyphen and the digits: what most keywords are made of. */
+/** True for a-z, the hyphen and digits, the characters of most keywords. */
 function isPlain(code: number): boolean {
   return (code >= 97 && code <= 122) || code === 45 || isDigit(code);
 }
 
-/** Words that are kept, so that the same few are not cut out of the text a million times. */
+/** Size of the keyword cache, which lets repeated keywords share one string. */
 const wordsKept = 256;
 
 function isDigit(code: number): boolean {
   return code >= 48 && code <= 57;
 }
 
-/** The place of a number in a sorted list, or -1. */
-function placeOf(sorted: readonly number[], wanted: number): number {
+/** Returns the index of a number in a sorted list, or -1. */
+function sortedIndexOf(sorted: readonly number[], wanted: number): number {
   let [low, high] = [0, sorted.length - 1];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -144,21 +157,21 @@ function placeOf(sorted: readonly number[], wanted: number): number {
 }
 
 function firstOf(list: GrownList, count: number): readonly number[] {
-  if (list.shown.length !== count) list.shown = list.items.slice(0, count);
-  return list.shown;
+  if (list.lastReturned.length !== count) list.lastReturned = list.items.slice(0, count);
+  return list.lastReturned;
 }
 
 const keptWords = Array.from({ length: wordsKept }, () => '');
 
 class EdnReader {
-  /** Of the next value, once what is before it has been passed over. */
+  /** The line of the next value, once leading whitespace has been skipped. */
   line: number;
   private readonly text: string;
   private readonly endOfText: string;
   private readonly isJson: boolean;
   private at = 0;
   private depth = 0;
-  /** By what stands before them, as a key does in `[:r 5 [1 2 3]]`. */
+  /** Cached lists, keyed by the item before them, such as the key 5 in `[:r 5 [1 2 3]]`. */
   private grown: Map<Edn, GrownList> | null = null;
 
   constructor(line: number, text: string, endOfText: string, isJson = false) {
@@ -173,7 +186,7 @@ class EdnReader {
     throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
   }
 
-  /** The code of the next character that counts; -1 at the end. */
+  /** Skips whitespace and comments. Returns the next character's code, or -1 at the end. */
   private skip(): number {
     const { text, isJson } = this;
     for (; this.at < text.length; this.at++) {
@@ -194,7 +207,7 @@ class EdnReader {
       }
       if (!this.text.startsWith('#_', this.at))
         return this.at < this.text.length ? this.text.charCodeAt(this.at) : -1;
-      // What follows does not count.
+      // `#_` discards the next value.
       this.at += 2;
       if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
       this.value();
@@ -209,7 +222,7 @@ class EdnReader {
     return found;
   }
 
-  /** The next characters, for a look ahead. */
+  /** Returns the next characters without consuming them. */
   upcoming(): string {
     this.skip();
     return this.text.slice(this.at, this.at + 200);
@@ -255,7 +268,7 @@ class EdnReader {
     return next === openCurly ? this.map() : this.items(next === openSquare ? ']' : ')');
   }
 
-  /** Whether another item comes; if not, the closing bracket is passed. */
+  /** Returns whether another item follows. If not, consumes the closing bracket. */
   private hasMore(end: string): boolean {
     const next = this.skip();
     if (next < 0) this.fail(`"${end}"`);
@@ -275,24 +288,27 @@ class EdnReader {
         isDigit(text.charCodeAt(this.at + 1));
       items.push((isList ? this.grownList(items[1] as Edn) : null) ?? this.value());
     }
-    // An array that has grown keeps room for 17; most have three.
+    // Copy to save memory: V8 reserves 17 slots after the first push, and most arrays have three items.
     return items.slice();
   }
 
-  /** A vector of integers that goes on from, or is the beginning of, the last one of this name. Null: it is something else. */
+  /**
+   * Parses a vector of integers that extends, or is a prefix of, the last vector for `key`. Returns null for
+   * any other value.
+   */
   private grownList(key: Edn): readonly Edn[] | null {
     if (Array.isArray(key)) return null;
     const name = typeof key === 'object' ? identityOf(key) : key;
     const grown = (this.grown ??= new Map<Edn, GrownList>());
     let known = grown.get(name);
-    if (known === undefined) grown.set(name, (known = { text: '', ends: [], items: [], shown: [] }));
+    if (known === undefined) grown.set(name, (known = { text: '', ends: [], items: [], lastReturned: [] }));
     const { text, line } = this;
     const start = this.at + 1;
     const end = start + known.text.length;
-    // Whole texts are compared many times faster than `startsWith` does it.
+    // Comparing whole strings is many times faster than `startsWith`.
     if (text.slice(start, end) !== known.text || (end > start && isDigit(text.charCodeAt(end)))) {
       const length = text.indexOf(']', start) - start;
-      const count = placeOf(known.ends, length) + 1;
+      const count = sortedIndexOf(known.ends, length) + 1;
       if (count === 0 || known.text.slice(0, length) !== text.slice(start, start + length)) return null;
       this.at = start + length + 1;
       return firstOf(known, count);
@@ -301,7 +317,7 @@ class EdnReader {
     while (this.skip() !== closeSquare) {
       const item = this.integer();
       if (item === null || this.line !== line) {
-        // Not what this is for: it is read from its beginning again, and the next list begins anew.
+        // Not a one-line vector of integers. Rewind for the general parser and drop the cache entry.
         [this.at, this.line] = [start - 1, line];
         grown.delete(name);
         return null;
@@ -314,7 +330,7 @@ class EdnReader {
     return firstOf(known, known.items.length);
   }
 
-  /** The digits of most integers; null: something else comes. */
+  /** Fast path for small non-negative integers. Returns null if the next token is anything else. */
   private integer(): number | null {
     const { text } = this;
     let at = this.at;
@@ -325,7 +341,7 @@ class EdnReader {
     return value;
   }
 
-  /** The letters of most keywords and symbols; null: something else comes. */
+  /** Fast path for short keywords and symbols. Returns null if the next token is anything else. */
   private plainWord(): string | null {
     const { text, at: start } = this;
     let at = start + 1;
@@ -350,7 +366,7 @@ class EdnReader {
     return map;
   }
 
-  /** What EDN calls `:value` JSON calls "value"; numbers are but texts there. */
+  /** Normalizes a map key. The JSON key "value" becomes `:value`, and numeric JSON keys stay as digits. */
   private nameOf(key: Edn): string {
     if (typeof key === 'string') return key;
     if (!this.isJson) return identityOf(key);
@@ -358,12 +374,12 @@ class EdnReader {
     return /^-?\d+$/.test(text) ? text : `:${text}`;
   }
 
-  /** `#jepsen.history.Op{...}` is its map. */
+  /** Parses a tagged value or a set. `#jepsen.history.Op{...}` yields the map without its tag. */
   private tagged(): Edn {
     // `##Inf`
     if (this.text.startsWith('##', this.at)) return this.atom();
     const isBare = this.match(tag) === '#';
-    // A pattern has escapes of its own.
+    // A regular expression literal has its own escape rules.
     if (isBare && this.text[this.at] === '"') return this.string(true);
     if (!isBare || this.text[this.at] !== '{') return this.value();
     const items = this.items('}');
@@ -380,7 +396,7 @@ class EdnReader {
       return { text: found.slice(1, -1) };
     }
     try {
-      // Line breaks and other control characters may stand in it as they are, which in JSON they may not.
+      // EDN strings may contain raw control characters. Escape them for `JSON.parse`.
       const escaped = found.replace(/[^ -\uFFFF]/g, (each) => JSON.stringify(each).slice(1, -1));
       const text = isPattern ? found : (JSON.parse(escaped) as string);
       for (const each of found) if (each === '\n') this.line++;
@@ -402,7 +418,7 @@ class EdnReader {
     if (!/^[-+]?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?[NM]?$/.test(found)) return found;
     const digits = found.replace(/^\+|[NM]$/g, '');
     const number = Number(digits);
-    // Two integers that are not the same must not become so.
+    // Keep unsafe integers as strings, so that rounding cannot make two of them equal.
     return Number.isSafeInteger(number) || /[.e]/i.test(digits) ? number : digits;
   }
 }

@@ -1,8 +1,11 @@
-/** What all readers of history files share: errors that name the line, fields of JSON objects, logs with a line for each call and each answer. */
-import { endOfString, parsedJson } from '../../../sim/trace/outside.ts';
+/**
+ * Helpers shared by the history file readers: errors with line numbers, typed access to JSON fields, and
+ * pairing of calls with responses.
+ */
+import { endOfString, parseUntrustedJson } from '../../trace/untrusted_input.ts';
 import type { Operation, Outcome } from './operation.ts';
 
-/** A history file that can't be read: says where, what was expected and what was found. */
+/** Thrown for a malformed history file. Reports the line, what was expected and what was found. */
 export class HistoryFormatError extends Error {
   override readonly name = 'HistoryFormatError';
   readonly line: number;
@@ -19,10 +22,10 @@ export class HistoryFormatError extends Error {
 
 const excerptLength = 60;
 
-/** A piece of a foreign line, short enough for an error. */
+/** Shortens and quotes input text for an error message. */
 export function excerpt(text: string): string {
-  // U+FFFD stands for bytes that are no UTF-8.
-  if (/[\0\uFFFD]/.test(text.slice(0, excerptLength))) return 'bytes that are no text';
+  // U+FFFD replaces bytes that are not valid UTF-8.
+  if (/[\0\uFFFD]/.test(text.slice(0, excerptLength))) return 'binary data';
   return JSON.stringify(shortened(text));
 }
 
@@ -30,22 +33,25 @@ function shortened(text: string): string {
   return text.length > excerptLength ? `${text.slice(0, excerptLength)}...` : text;
 }
 
-interface Open<Input> {
+interface PendingCall<Input> {
   readonly id: number;
   readonly input: Input;
   readonly line: number;
   readonly time: number;
 }
 
-/** What an event adds to the time of the one before it in the same line: sums stay exact, and below one up to 16 million events. */
+/**
+ * The time step between events on the same line. Sums are exact and stay below 1 for up to 16 million events.
+ */
 const withinLine = 1 / (1 << 24);
 
 /**
- * Joins the calls and answers of a log without times: the line number, from 1, is both an event's time and its sequence, with a fraction where a
- * line has several. A call without an answer is unknown.
+ * Pairs calls with responses in a log that has no timestamps. The 1-based line number serves as an event's
+ * time and sequence, plus a fraction if a line holds several events. A call without a response has an unknown
+ * outcome.
  */
 export class LogPairing<Input extends { readonly kind: string }, Output> {
-  private readonly open = new Map<number, Open<Input>>();
+  private readonly open = new Map<number, PendingCall<Input>>();
   private readonly operations: Operation<Input, Output>[] = [];
   private calls = 0;
   private time = 0;
@@ -67,10 +73,10 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     this.open.set(process, { id: ++this.calls, input, line, time: this.timeIn(line) });
   }
 
-  answer(line: number, process: number, kind: string, outcome: Outcome<Output>): void {
+  respond(line: number, process: number, kind: string, outcome: Outcome<Output>): void {
     const called = this.open.get(process);
     if (called?.input.kind !== kind) {
-      const expected = `a call of ${kind} by process ${process} before its answer`;
+      const expected = `a call of ${kind} by process ${process} before its response`;
       throw new HistoryFormatError(
         line,
         expected,
@@ -81,7 +87,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     this.add(process, called, this.timeIn(line), outcome);
   }
 
-  private add(process: number, called: Open<Input>, time: number | null, outcome: Outcome<Output>): void {
+  private add(process: number, called: PendingCall<Input>, time: number | null, outcome: Outcome<Output>): void {
     this.operations.push({
       id: called.id,
       process,
@@ -103,20 +109,20 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
   }
 }
 
-/** Reads the fields of an object out of JSON; every error names the line and the field's path. */
+/** Reads typed fields from a JSON object. Every error names the line and the field's path. */
 export class Fields {
   readonly line: number;
-  /** The object that this one is in, its name there, and its place if that is a list, else -1. */
+  /** The enclosing object, this object's field name in it, and its array index (-1 if not in an array). */
   private readonly parent: Fields | null;
   private readonly own: string;
-  private readonly place: number;
+  private readonly index: number;
   private readonly object: Record<string, unknown>;
 
-  constructor(line: number, value: unknown, parent: Fields | null = null, own = '', place = -1) {
+  constructor(line: number, value: unknown, parent: Fields | null = null, own = '', index = -1) {
     this.line = line;
     this.parent = parent;
     this.own = own;
-    this.place = place;
+    this.index = index;
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       const expected = parent === null ? 'a JSON object' : `field ${this.path()} to be an object`;
       throw new HistoryFormatError(line, expected, show(value));
@@ -124,15 +130,15 @@ export class Fields {
     this.object = value as Record<string, unknown>;
   }
 
-  /** `found`: in words, where the field's whole value would not tell. */
+  /** Throws HistoryFormatError for a field. Pass `found` if the field's raw value would be unhelpful. */
   fail(name: string, expected: string, found = show(this.object[name])): never {
     throw new HistoryFormatError(this.line, `field ${this.name(name)} to be ${expected}`, found);
   }
 
-  /** Put together only for an error. */
+  /** Builds the field path. Only called for errors. */
   private path(): string {
     if (this.parent === null) return '';
-    return this.parent.name(this.own) + (this.place < 0 ? '' : `[${this.place}]`);
+    return this.parent.name(this.own) + (this.index < 0 ? '' : `[${this.index}]`);
   }
 
   private name(name: string): string {
@@ -147,7 +153,7 @@ export class Fields {
     return this.object[name] === null;
   }
 
-  /** A mistyped name must not pass as a field left out. */
+  /** Rejects unknown fields, so that a typo is not mistaken for an omitted field. */
   refuseOthers(names: readonly string[]): void {
     for (const name in this.object) {
       if (!names.includes(name)) {
@@ -160,17 +166,17 @@ export class Fields {
     }
   }
 
-  /** The same for writers that write every field, also of what nobody asked for: what is empty changes nothing. */
+  /** Rejects unknown fields unless they are empty. For producers that write every field, even unused ones. */
   refuseSet(known: readonly string[]): void {
     for (const name in this.object) {
       if (!known.includes(name) && isSet(this.object[name]))
-        this.fail(name, `left out, as nobody here knows what it changes (known: ${known.join(', ')})`);
+        this.fail(name, `omitted, because the checker does not know its effect (known: ${known.join(', ')})`);
     }
   }
 
   text(name: string): string {
     const value = this.object[name];
-    return typeof value === 'string' ? value : this.fail(name, 'a text');
+    return typeof value === 'string' ? value : this.fail(name, 'a string');
   }
 
   integer(name: string): number {
@@ -198,20 +204,20 @@ export class Fields {
     return value.map((each, at) => new Fields(this.line, each, this, name, at));
   }
 
-  /** Items of a list, read one by one; null from `read`: not what was expected. */
+  /** Reads a list item by item. `read` returns null for an invalid item. */
   list<Item>(name: string, expected: string, read: (value: unknown) => Item | null): Item[] {
     const value = this.object[name];
     if (!Array.isArray(value)) return this.fail(name, expected);
     return value.map((each) => read(each) ?? this.fail(name, expected));
   }
 
-  /** `line 7: {"type":"use"}` */
+  /** Quotes the object with its line: `line 7: {"type":"use"}`. */
   quote(): string {
     return `line ${this.line}: ${JSON.stringify(this.object)}`;
   }
 
-  /** `[ns, sequence]` */
-  moment(name: string): readonly [number, number] {
+  /** Reads a timestamp: `[ns, sequence]`. */
+  timestamp(name: string): readonly [number, number] {
     const value = this.object[name];
     if (!Array.isArray(value) || value.length !== 2 || !value.every((each) => Number.isSafeInteger(each))) {
       return this.fail(name, 'two integers, [nanoseconds, sequence]');
@@ -219,7 +225,7 @@ export class Fields {
     return value as unknown as readonly [number, number];
   }
 
-  // Left out of the result if the field is: these are spread into the object that is read.
+  // Optional fields. Each method returns `{}` if the field is absent, so the result can be spread.
 
   maybeText<Name extends string>(name: Name): { readonly [key in Name]?: string } {
     return (this.has(name) ? { [name]: this.text(name) } : {}) as { readonly [key in Name]?: string };
@@ -249,22 +255,22 @@ export function parseLine(line: number, text: string): Fields {
 
 function parseValue(line: number, text: string): unknown {
   try {
-    return parsedJson(text);
+    return parseUntrustedJson(text);
   } catch {
-    // What a writer left behind that was ended in the middle of a line.
+    // A writer that was killed mid-line leaves a truncated object.
     const breaksOff = /^\s*\{/.test(text) && !/\}\s*$/.test(text);
-    const found = breaksOff ? `one that breaks off: ${excerpt(text)}` : excerpt(text);
+    const found = breaksOff ? `a truncated one: ${excerpt(text)}` : excerpt(text);
     throw new HistoryFormatError(line, breaksOff ? 'a whole JSON object' : 'a JSON object', found);
   }
 }
 
 export interface JsonValue {
-  /** In which it begins. */
+  /** The line on which the value starts. */
   readonly line: number;
   readonly value: unknown;
 }
 
-/** JSON values that stand one behind the other, each over any number of lines. */
+/** Parses concatenated JSON objects, each of which may span several lines. */
 export function jsonValues(text: string): JsonValue[] {
   const found: JsonValue[] = [];
   let [line, depth, start, startLine] = [1, 0, -1, 1];

@@ -1,13 +1,14 @@
 /**
- * Histories of Jepsen and its kin (Maelstrom, Knossos, elle-cli): who asked what, and what became of it. They come as the log of a test, as EDN
- * maps or as JSON.
+ * Reads histories from Jepsen and related tools (Maelstrom, Knossos, elle-cli). They come as a test log, as
+ * EDN maps or as JSON:
  *
  *     INFO  jepsen.util - 3  :invoke  :cas  [1 2]
  *     {:process 3, :type :invoke, :f :cas, :value [1 2]}
  *     {"process": 3, "type": "invoke", "f": "cas", "value": [1, 2]}
  *
- * `ok` means that it happened, and the value is what was seen; `fail` says only that it did not happen; `info` that nobody knows. What a history
- * is about is told by its verbs (`:f`), each workload being one record of the table below.
+ * `ok` means the operation took effect and the value is its result. `fail` means it had no effect. `info`
+ * means the outcome is unknown. The workload is inferred from the verbs (`:f`), using the `workloads` table
+ * below.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
@@ -26,40 +27,43 @@ import {
 } from './operation.ts';
 import type { KvInput, KvOperation, KvOutput } from './registers.ts';
 
-interface Asked {
+interface JepsenRequest {
   /** `:f`, without its colon. */
   readonly kind: string;
-  /** Undefined: the value has the key in it, or there is but one object. */
+  /** Undefined if the key is part of the value, or if there is only one object. */
   readonly key: Edn | undefined;
   readonly value: Edn;
-  /** Asked when all had come to rest: before that, Maelstrom's sets and counters may be behind. */
+  /**
+   * True for a read issued after the system quiesced. Earlier reads of Maelstrom's sets and counters may be
+   * stale.
+   */
   readonly isFinal?: boolean;
 }
 
-type JepsenOperation = Operation<Asked, Edn>;
+type JepsenOperation = Operation<JepsenRequest, Edn>;
 
 export interface JepsenHistory {
   readonly operations: readonly JepsenOperation[];
-  /** Else only answers were written down: nobody knows when they were called. */
+  /** False if only responses were recorded, so that call times are unknown. */
   readonly hasCalls: boolean;
-  /** Some examples count each process by itself, and tell nothing of the time between them. */
+  /** False if each process numbers its events separately, so that there is no order across processes. */
   readonly hasTime: boolean;
 }
 
-// --- the forms
+// --- file formats
 
 const types = ['invoke', 'ok', 'fail', 'info'];
 
-/** Told now and then how far a long history has been read. What it throws ends the reading. */
+/** Called periodically with the current line while a history is read. Throw from it to abort. */
 export type OnProgress = (line: number) => void;
 const eventsPerProgress = 4096;
 
-/** Above the processes of any test. */
+/** The first number assigned to named processes. Larger than any real process number. */
 const firstNamed = 1_000_000_000;
 
-/** Joins calls and answers, whatever form they were written in. */
+/** Pairs calls with responses, independently of the file format. */
 class Events {
-  private readonly pairing = new LogPairing<Asked, Edn>();
+  private readonly pairing = new LogPairing<JepsenRequest, Edn>();
   private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
   /** Processes that have a name in place of a number, as Knossos allows. */
   private readonly named = new Map<string, number>();
@@ -72,24 +76,24 @@ class Events {
     this.onProgress = onProgress;
   }
 
-  add(line: number, process: Edn, type: string, asked: Asked, reason: string): void {
+  add(line: number, process: Edn, type: string, request: JepsenRequest, reason: string): void {
     if (++this.count % eventsPerProgress === 0) this.onProgress?.(line);
-    const { kind, value } = asked;
+    const { kind, value } = request;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
-    const who = process === null ? this.processOf(kind, isCall) : this.numberOf(process, type);
-    if (who === null) return;
-    // Examples of transactions may do without calls.
-    if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, who, asked);
+    const processNumber = process === null ? this.processOf(kind, isCall) : this.numberOf(process, type);
+    if (processNumber === null) return;
+    // Example transaction histories may omit the calls.
+    if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, processNumber, request);
     if (isCall) return;
     const outcome: Outcome<Edn> =
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
-    // That error is what the watch saw.
+    // This error is the watch's observation, so it counts as a result.
     const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
-    this.pairing.answer(line, who, kind, isSeen ? { status: 'ok', output: watchWentBack } : outcome);
+    this.pairing.respond(line, processNumber, kind, isSeen ? { status: 'ok', output: watchWentBack } : outcome);
   }
 
-  /** Null: it is no client, but only tells what it does, as a nemesis. */
+  /** Returns null for a process that is not a client and only logs `:info` events, such as a nemesis. */
   private numberOf(process: Edn, type: string): number | null {
     if (typeof process === 'number') return process;
     const { named } = this;
@@ -98,7 +102,9 @@ class Events {
     return named.get(name) ?? null;
   }
 
-  /** Examples leave out the process: an answer is that of the first open call of its kind. */
+  /**
+   * Assigns a process when the history omits it. A response belongs to the oldest pending call of its kind.
+   */
   private processOf(kind: string, isCall: boolean): number {
     const at = isCall ? -1 : this.anonymous.findIndex((each) => each.kind === kind);
     if (at >= 0) return (this.anonymous.splice(at, 1)[0] as { process: number }).process;
@@ -117,7 +123,7 @@ class Events {
   }
 }
 
-/** Transactions on several groups of registers name their group first, `[7 [[:r :x nil]]]`: that is their key. */
+/** Extracts the key of transactions on several register groups, such as the 7 in `[7 [[:r :x nil]]]`. */
 function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
   const partsOf = (value: Edn): readonly [Edn, Edn] => value as unknown as readonly [Edn, Edn];
   const isKeyed = ({ input }: JepsenOperation): boolean =>
@@ -136,7 +142,8 @@ function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
 }
 
 /**
- * What stands before an event, by Jepsen's age and where it wrote to; in `history.txt` nothing does.
+ * The log prefix before an event. It depends on the Jepsen version and the log target. `history.txt` has
+ * none.
  *
  *     INFO  jepsen.util - 0 :invoke :read nil
  *     INFO [2022-03-01 12:00:00,123] jepsen worker 0 - jepsen.util 0 :invoke :read nil
@@ -150,27 +157,27 @@ const nemesis = /^:nemesis\s/;
 const level = /^(?:\S+ \S+\s+)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s/;
 const logger = /\s[\w.-]+(?: -|:)(?:\s|$)/;
 
-/** Whether a line is of a log that Jepsen writes, or of its `history.txt`. */
+/** Whether a line comes from a Jepsen log or from Jepsen's `history.txt`. */
 export function isJepsenLog(line: string): boolean {
   return (
     (level.test(line) && /\bjepsen\b/.test(line)) || /^(?:\d+|:nemesis)\s+:(?:invoke|info)\s+:/.test(line)
   );
 }
 
-/** Reads the log of a test, one event per line. What others logged is passed over. Throws HistoryFormatError. */
+/** Reads a test log with one event per line, skipping other log messages. Throws HistoryFormatError. */
 export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHistory {
   const events = new Events(onProgress);
   let isOthers = false;
   text.split('\n').forEach((content, index) => {
     if (content.trim() === '') return;
     const line = index + 1;
-    const said = content.replace(head, '');
-    const match = eventLine.exec(said);
+    const body = content.replace(head, '');
+    const match = eventLine.exec(body);
     if (match === null) {
-      // Others may go on for lines, with maps and traces.
+      // Other log messages may span several lines, with maps and stack traces.
       if (level.test(content))
-        isOthers = said === content ? logger.test(content) : said.trim() !== '' && !eventStart.test(said);
-      if (nemesis.test(said) || (isOthers && !brokenEvent.test(said))) return;
+        isOthers = body === content ? logger.test(content) : body.trim() !== '' && !eventStart.test(body);
+      if (nemesis.test(body) || (isOthers && !brokenEvent.test(body))) return;
     }
     const [, process, type = '', kind = '', argument = ''] = match ?? [];
     if (!types.includes(type)) {
@@ -180,7 +187,7 @@ export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHist
         excerpt(content),
       );
     }
-    // Behind the value there may be a reason, in any words and over any number of lines.
+    // A free-form reason may follow the value, possibly over several lines.
     const { value, rest } = parseEdnStart(line, argument);
     if (rest !== '' && type === 'invoke')
       throw new HistoryFormatError(line, 'the end of the line', excerpt(rest));
@@ -190,28 +197,28 @@ export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHist
   return events.finish(true);
 }
 
-/** A keyword of EDN, or the text that stands for it in JSON. */
-function wordOf(value: Edn | undefined): string | null {
+/** Returns the name of an EDN keyword, or of the string that represents it in JSON. */
+function keywordOf(value: Edn | undefined): string | null {
   if (typeof value === 'string') return value.startsWith(':') ? value.slice(1) : value;
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
 }
 
-/** What Maelstrom spreads is a set that grows. Some suites have a verb for their last read. */
+/** Normalizes verbs. Maelstrom's broadcast is an add to a grow-only set, and a final read is a read. */
 function kindOf(verb: string): string {
   return verb === 'broadcast' ? 'add' : verb === 'final-read' ? 'read' : verb;
 }
 
-/** Reads maps of events, in EDN or in JSON. What the nemesis did is left out. Throws HistoryFormatError. */
+/** Reads event maps in EDN or JSON, skipping nemesis events. Throws HistoryFormatError. */
 export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnProgress): JepsenHistory {
   const events = new Events(onProgress);
   const indexes = new Set<Edn>();
   let isRepeated = false;
   const read = (found: Edn, line: number): void => {
     const map: ReadonlyMap<string, Edn> = found instanceof Map ? found : new Map<string, Edn>();
-    const [process = null, type, index] = [map.get(':process'), wordOf(map.get(':type')), map.get(':index')];
-    if (wordOf(process) === 'nemesis') return;
-    // Elle's examples do without `:f :txn`.
-    const kind = kindOf(wordOf(map.get(':f')) ?? 'txn');
+    const [process = null, type, index] = [map.get(':process'), keywordOf(map.get(':type')), map.get(':index')];
+    if (keywordOf(process) === 'nemesis') return;
+    // Elle's examples omit `:f :txn`.
+    const kind = kindOf(keywordOf(map.get(':f')) ?? 'txn');
     if (type === null || !types.includes(type))
       throw new HistoryFormatError(
         line,
@@ -219,13 +226,13 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
         excerpt(asWritten(found)),
       );
     if (type === 'invoke' && index !== undefined) isRepeated ||= indexes.size === indexes.add(index).size;
-    const asked = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
+    const request = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
     const reason = asWritten(map.get(':error') ?? '');
     events.add(
       line,
       process,
       type,
-      map.get(':final?') === true ? { ...asked, isFinal: true } : asked,
+      map.get(':final?') === true ? { ...request, isFinal: true } : request,
       reason,
     );
   };
@@ -233,37 +240,37 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
   return events.finish(!isRepeated);
 }
 
-// --- what a history is about
+// --- workload detection
 
-/** Names of models, the first of which is the one that suits unless told. */
+/** Maps a set of verbs to the models that can check them. The first model is the default. */
 interface Workload {
   readonly verbs: readonly string[];
   readonly models: readonly string[];
-  /** Where the verbs alone don't tell. */
-  readonly isIt?: (operations: readonly JepsenOperation[]) => boolean;
+  /** An extra test, for when the verbs alone are ambiguous. */
+  readonly matches?: (operations: readonly JepsenOperation[]) => boolean;
 }
 
-/** Stands for all isolation levels. */
+/** A placeholder model name for all isolation levels. */
 export const isolation = 'isolation';
 
 const workloads: readonly Workload[] = [
   {
     verbs: ['txn', 'poll', 'send', 'subscribe', 'assign', 'crash', 'debug-topic-partitions'],
     models: ['kafka'],
-    isIt: hasStep(/^(?:poll|send)$/),
+    matches: hasStep(/^(?:poll|send)$/),
   },
-  { verbs: ['txn'], models: ['multi-register', isolation], isIt: hasStep(/^(?:read|write)$/) },
-  { verbs: ['txn'], models: ['multi-register'], isIt: writesAgain },
+  { verbs: ['txn'], models: ['multi-register', isolation], matches: hasStep(/^(?:read|write)$/) },
+  { verbs: ['txn'], models: ['multi-register'], matches: writesAgain },
   { verbs: ['txn'], models: [isolation, 'multi-register', 'long-fork'] },
   {
     verbs: ['read', 'write'],
     models: ['multi-register'],
-    isIt: (all) => hasStep(/^[rw]$/)(all) && (writesAgain(all) || all[0]?.input.key !== undefined),
+    matches: (all) => hasStep(/^[rw]$/)(all) && (writesAgain(all) || all[0]?.input.key !== undefined),
   },
-  { verbs: ['read', 'write'], models: ['long-fork', isolation, 'multi-register'], isIt: hasStep(/^[rw]$/) },
-  { verbs: ['add', 'read', 'write'], models: ['sequential'], isIt: isOfParts },
-  { verbs: ['read', 'write'], models: ['comments'], isIt: isOfAll },
-  { verbs: ['read'], models: ['bank'], isIt: isOfAccounts },
+  { verbs: ['read', 'write'], models: ['long-fork', isolation, 'multi-register'], matches: hasStep(/^[rw]$/) },
+  { verbs: ['add', 'read', 'write'], models: ['sequential'], matches: isOfParts },
+  { verbs: ['read', 'write'], models: ['comments'], matches: isOfAll },
+  { verbs: ['read'], models: ['bank'], matches: isOfAccounts },
   { verbs: ['read', 'write', 'cas'], models: ['registers'] },
   { verbs: ['get', 'put', 'append'], models: ['texts'] },
   { verbs: ['acquire', 'release'], models: ['mutex', 'owned-mutex', 'reentrant-mutex', 'semaphore'] },
@@ -273,15 +280,15 @@ const workloads: readonly Workload[] = [
   {
     verbs: ['add', 'read'],
     models: ['eventual-counter', 'counter-bounds', 'counter'],
-    isIt: (all) => isCounted(all) && all.some(isFinal),
+    matches: (all) => isCounted(all) && all.some(isFinal),
   },
   {
     verbs: ['add', 'read'],
     models: ['counter-bounds', 'counter', 'eventual-counter', 'set', 'linearizable-set'],
-    isIt: isCounted,
+    matches: isCounted,
   },
   { verbs: ['add', 'read'], models: ['set', 'linearizable-set', 'counter-bounds', 'counter'] },
-  // What was taken out again is not lost: only an order tells.
+  // With removals a missing element may be legitimate, so only a linearizability check applies.
   { verbs: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
   { verbs: ['generate'], models: ['unique-ids', 'growing-ids'] },
   { verbs: ['transfer', 'read'], models: ['bank'] },
@@ -289,7 +296,7 @@ const workloads: readonly Workload[] = [
   { verbs: ['echo'], models: ['echo'] },
 ];
 
-/** All that judge some workload; isolation levels have names of their own. */
+/** The names of all models for Jepsen workloads, excluding isolation levels. */
 export const jepsenModels: readonly string[] = [
   ...new Set(workloads.flatMap(({ models }) => models).filter((name) => name !== isolation)),
 ];
@@ -298,28 +305,31 @@ function stepsIn(value: Edn): readonly (readonly Edn[])[] {
   const isList =
     Array.isArray(value) &&
     value.length > 0 &&
-    value.every((step) => Array.isArray(step) && wordOf(step[0] as Edn) !== null);
+    value.every((step) => Array.isArray(step) && keywordOf(step[0] as Edn) !== null);
   return isList ? (value as readonly (readonly Edn[])[]) : [];
 }
 
 function hasStep(verb: RegExp): (operations: readonly JepsenOperation[]) => boolean {
   return (operations) =>
-    operations.some(({ input }) => stepsIn(input.value).some(([own]) => verb.test(wordOf(own) ?? '')));
+    operations.some(({ input }) => stepsIn(input.value).some(([own]) => verb.test(keywordOf(own) ?? '')));
 }
 
-/** Who wrote what is told by the value, unless a register is given one twice: then it takes a search. */
+/**
+ * Whether some register gets the same value twice. A value then no longer identifies its writer, so a search
+ * is needed.
+ */
 function writesAgain(operations: readonly JepsenOperation[]): boolean {
   const written = new Set<string>();
   return operations.some(({ input, outcome }) =>
     stepsIn(input.value).some(([verb, key, value]) => {
-      const isDone = wordOf(verb) === 'w' && outcome.status !== 'fail';
+      const isDone = keywordOf(verb) === 'w' && outcome.status !== 'fail';
       if (!isDone || key === undefined || value === undefined) return false;
       return written.size === written.add(asWritten([input.key ?? null, key, value])).size;
     }),
   );
 }
 
-/** Who reads key 3 is shown which of its parts are there, the last first: `[3 [nil "3_1" "3_0"]]`. */
+/** Whether reads return a key's subkeys, newest first: `[3 [nil "3_1" "3_0"]]`. */
 function isOfParts(operations: readonly JepsenOperation[]): boolean {
   return operations.some(({ outcome }) => {
     const seen = outcome.status === 'ok' ? outcome.output : null;
@@ -331,7 +341,7 @@ function isOfParts(operations: readonly JepsenOperation[]): boolean {
   });
 }
 
-/** Who reads is shown all that was written: rows of a table, not the value of a register. */
+/** Whether reads return everything written so far (table rows) instead of one register value. */
 function isOfAll(operations: readonly JepsenOperation[]): boolean {
   const isKeyed = operations.every(({ input }) => isTuple(input));
   const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
@@ -352,7 +362,7 @@ function isFinal({ input }: JepsenOperation): boolean {
   return input.isFinal === true;
 }
 
-/** A log does not say which reads were the final ones: then they are those that each process ends with. */
+/** If no read is marked final, keeps only the reads that end a process. Logs do not mark final reads. */
 export function withFinalReads(history: JepsenHistory): JepsenHistory {
   if (history.operations.some(isFinal)) return history;
   const last = new Map(history.operations.map((each) => [each.process, each]));
@@ -362,25 +372,25 @@ export function withFinalReads(history: JepsenHistory): JepsenHistory {
   return { ...history, operations };
 }
 
-/** A counter is read as a number, a set as what is in it. */
+/** Distinguishes a counter, which is read as a number, from a set, which is read as a collection. */
 function isCounted(operations: readonly JepsenOperation[]): boolean {
   const reads = operations.filter(({ input }) => input.kind === 'read');
   if (reads.length > 0)
     return reads.some(({ input, outcome }) => {
       const seen = outcome.status === 'ok' ? outcome.output : null;
-      // [key 5], if [key nil] was asked.
-      const isAsked = isTuple(input) && (input.value as readonly Edn[])[1] === null;
-      const isKeyed = isAsked && Array.isArray(seen) && seen.length === 2;
+      // The response is [key 5] if the request was [key nil].
+      const isKeyedRequest = isTuple(input) && (input.value as readonly Edn[])[1] === null;
+      const isKeyed = isKeyedRequest && Array.isArray(seen) && seen.length === 2;
       return typeof (isKeyed ? (seen as readonly Edn[])[1] : seen) === 'number';
     });
   return new Set(operations.map(({ input }) => identityOf(input.value))).size < operations.length;
 }
 
-/** Which models can judge a history, the one that suits it first. Throws HistoryFormatError: there is none. */
+/** Returns the models that can check a history, default first. Throws HistoryFormatError if there is none. */
 export function modelsOf({ operations }: JepsenHistory): readonly string[] {
   const verbs = new Set(operations.map(({ input }) => input.kind));
   const own = workloads.find(
-    (each) => [...verbs].every((verb) => each.verbs.includes(verb)) && (each.isIt?.(operations) ?? true),
+    (each) => [...verbs].every((verb) => each.verbs.includes(verb)) && (each.matches?.(operations) ?? true),
   );
   if (own !== undefined) return own.models;
   const known = new Set(workloads.flatMap((each) => each.verbs));
@@ -396,24 +406,27 @@ export function modelsOf({ operations }: JepsenHistory): readonly string[] {
   );
 }
 
-// --- their operations
+// --- conversion to operations
 
-/** The one register of a Jepsen test that names no keys. */
+/** The key of the single register in a Jepsen test without keys. */
 export const jepsenRegister = 'register';
 
-/** A tuple [key value] (jepsen.independent); a cas is one if its second part is a pair. */
-function isTuple({ kind, key, value }: Asked): boolean {
+/**
+ * Whether the value is a [key value] tuple (jepsen.independent). For a cas, the second item must be a pair.
+ */
+function isTuple({ kind, key, value }: JepsenRequest): boolean {
   return (
     key === undefined && isVector(value) && value.length === 2 && (kind !== 'cas' || Array.isArray(value[1]))
   );
 }
 
 /**
- * Registers, by key. A pair may be three things, and only the whole history tells which:
+ * Converts a history to register operations. A pair has three possible meanings, decided from the whole
+ * history:
  *
- *     [key value]        where all that is asked is one, reads too: [key nil]
- *     [version value]    as in Jepsen's test of etcd, which writes [nil value]
- *     a value            where other vectors are written
+ *     [key value]        if every request is a pair, including reads: [key nil]
+ *     [version value]    as in Jepsen's etcd test, which writes [nil value]
+ *     a value            if other vectors are written
  *
  * Throws HistoryFormatError.
  */
@@ -433,20 +446,22 @@ export function registersOf({ operations }: JepsenHistory): KvOperation[] {
     if (outcome.status !== 'ok')
       return changed(operation, inputOf(operation.callNs, own(input.value)), outcome);
     if (isKeyed) requireSameKey(operation);
-    const [called, answered] = [own(input.value), own(outcome.output)];
-    const isTold = tellsValue(
+    const [called, response] = [own(input.value), own(outcome.output)];
+    const isReported = reportsValue(
       called,
-      mayHaveVersions && isVector(answered) ? (answered[1] ?? null) : answered,
+      mayHaveVersions && isVector(response) ? (response[1] ?? null) : response,
     );
-    const asked = isTold ? inputOf(endOf(operation), answered) : inputOf(operation.callNs, called);
-    return changed(operation, asked, {
+    const request = isReported ? inputOf(endOf(operation), response) : inputOf(operation.callNs, called);
+    return changed(operation, request, {
       status: 'ok',
-      output: registerOutput(asked, answered, mayHaveVersions),
+      output: registerOutput(request, response, mayHaveVersions),
     });
   });
 }
 
-/** Field by field: to spread takes several times as long. */
+/**
+ * Copies an operation with a new input and outcome. Listing the fields is several times faster than a spread.
+ */
 function changed<Input, Output>(
   { id, process, client = '', callNs, callSequence, returnNs, returnSequence }: JepsenOperation,
   input: Input,
@@ -455,12 +470,15 @@ function changed<Input, Output>(
   return { id, process, client, input, callNs, callSequence, returnNs, returnSequence, outcome };
 }
 
-/** What was written is what the answer says, as for Knossos and Elle: a client may choose it late. Some answers only say yes or no, or nothing. */
-function tellsValue(called: Edn, answered: Edn): boolean {
-  return answered !== null && (typeof answered !== 'boolean' || typeof called === 'boolean');
+/**
+ * Whether the response carries the written value. As in Knossos and Elle, that value wins, because a client
+ * may choose it late. Some responses are only a boolean or nil.
+ */
+function reportsValue(called: Edn, response: Edn): boolean {
+  return response !== null && (typeof response !== 'boolean' || typeof called === 'boolean');
 }
 
-/** Of an operation on [key value]. Throws HistoryFormatError. */
+/** Throws HistoryFormatError if the response to a [key value] request names another key. */
 function requireSameKey(operation: JepsenOperation): void {
   const { input, outcome } = operation;
   const [name = null] = input.value as readonly Edn[];
@@ -468,7 +486,7 @@ function requireSameKey(operation: JepsenOperation): void {
   const key = identityOf(name);
   if (identityOf(outcome.output[0] ?? null) === key) return;
   const line = Math.floor(endOf(operation));
-  throw new HistoryFormatError(line, `an answer about key ${key}`, excerpt(asWritten(outcome.output)));
+  throw new HistoryFormatError(line, `a response for key ${key}`, excerpt(asWritten(outcome.output)));
 }
 
 function registerValue(value: Edn, mayHaveVersions: boolean): string | null {
@@ -496,44 +514,47 @@ function registerInput(line: number, f: string, key: string, value: Edn, mayHave
   };
 }
 
-/** A version is to one key what a revision is to the store. */
+/** Reports a key's version as its revision. */
 function registerOutput({ kind }: KvInput, seen: Edn, mayHaveVersions: boolean): KvOutput {
   const [version, rest] = mayHaveVersions && isVector(seen) ? seen : [];
   if (kind === 'get') {
     const versions = typeof version === 'number' ? { modRevision: version, revision: version } : {};
     return { kind, value: registerValue(seen, mayHaveVersions), ...versions };
   }
-  // [old new] is no version and its value.
-  const isTold = typeof version === 'number' && (kind === 'put' || isVector(rest));
-  const answer = isTold ? { revision: version } : {};
-  return kind === 'compareAndSwap' ? { kind, succeeded: true, ...answer } : { kind: 'put', ...answer };
+  // A cas result [old new] is not a [version value] pair.
+  const isReported = typeof version === 'number' && (kind === 'put' || isVector(rest));
+  const revisionField = isReported ? { revision: version } : {};
+  return kind === 'compareAndSwap' ? { kind, succeeded: true, ...revisionField } : { kind: 'put', ...revisionField };
 }
 
-// --- what was there before
+// --- initial values
 
-/** When one object was 0, as far as anybody saw, was asked to make it so, or knew of something else. */
-interface Early {
-  /** The first call that may have found 0: a swap that nobody answered, too. */
-  askedNs: number;
+/**
+ * Evidence for whether one object started at 0: when 0 was first read, when it was first written, and when
+ * any write first completed.
+ */
+interface ZeroEvidence {
+  /** The earliest call that may have observed 0, including a swap with an unknown outcome. */
+  firstObserverNs: number;
   seen: Operation<unknown, unknown> | null;
   writtenNs: number;
   settledNs: number;
 }
 
 /**
- * Tests begin with nothing as often as with 0, and their histories don't say so: somebody must have seen the 0 before it was written, or something
- * else certainly was.
+ * Infers initial values. Tests start with nil as often as with 0, and histories do not record which. An
+ * object started at 0 if a client read 0 before any write of 0 began and before any other write completed.
  *
  *     process 0   write 1 |------------|       write 0 |---|
  *     process 1        read 0 |---|                            <- 0 was there
  */
-class Beginnings {
-  private readonly objects = new Map<string, Early>();
+class InitialValues {
+  private readonly objects = new Map<string, ZeroEvidence>();
 
-  private of(key: string): Early {
+  private of(key: string): ZeroEvidence {
     const known = this.objects.get(key);
     if (known !== undefined) return known;
-    const early: Early = { seen: null, askedNs: Infinity, writtenNs: Infinity, settledNs: Infinity };
+    const early: ZeroEvidence = { seen: null, firstObserverNs: Infinity, writtenNs: Infinity, settledNs: Infinity };
     this.objects.set(key, early);
     return early;
   }
@@ -541,7 +562,7 @@ class Beginnings {
   saw(operation: Operation<unknown, unknown>, key: string, value: unknown): void {
     const early = this.of(key);
     if (operation.outcome.status === 'fail' || !isZero(value)) return;
-    early.askedNs = Math.min(early.askedNs, operation.callNs);
+    early.firstObserverNs = Math.min(early.firstObserverNs, operation.callNs);
     if (operation.outcome.status !== 'ok') return;
     if (early.seen === null || endOf(operation) < endOf(early.seen)) early.seen = operation;
   }
@@ -553,11 +574,11 @@ class Beginnings {
     if (outcome.status !== 'fail' && isZero(value)) early.writtenNs = Math.min(early.writtenNs, callNs);
   }
 
-  /** By object whether it began with 0: the likeliest first. */
+  /** For each object, the candidates for "it started at 0", most likely first. */
   all(): Map<string, readonly boolean[]> {
     return new Map(
-      [...this.objects].map(([key, { seen, askedNs, writtenNs, settledNs }]) => {
-        if (askedNs === Infinity || askedNs > settledNs) return [key, [false]];
+      [...this.objects].map(([key, { seen, firstObserverNs, writtenNs, settledNs }]) => {
+        if (firstObserverNs === Infinity || firstObserverNs > settledNs) return [key, [false]];
         return [
           key,
           seen !== null && seen.callNs <= settledNs && endOf(seen) < writtenNs ? [true] : [false, true],
@@ -575,8 +596,8 @@ function endOf({ returnNs }: Operation<unknown, unknown>): number {
   return returnNs ?? Infinity;
 }
 
-/** An operation before all others. */
-function inTheBeginning<Input, Output>(
+/** Creates an operation that precedes all others. */
+function setupOperation<Input, Output>(
   place: number,
   input: Input,
   output: Output,
@@ -585,21 +606,21 @@ function inTheBeginning<Input, Output>(
   return {
     id: -place,
     process: -1 - place,
-    client: 'whoever prepared the test',
+    client: 'the test setup',
     input,
     ...times,
     outcome: { status: 'ok', output },
   };
 }
 
-/** By key whether a register began with 0: the likeliest first. */
-export function beginningsOf(registers: readonly KvOperation[]): Map<string, readonly boolean[]> {
-  const beginnings = new Beginnings();
+/** For each key, the candidates for "the register started at 0", most likely first. */
+export function initialValuesOf(registers: readonly KvOperation[]): Map<string, readonly boolean[]> {
+  const beginnings = new InitialValues();
   for (const operation of registers) {
     const { input, outcome } = operation;
     const expected = input.kind === 'compareAndSwap' && 'value' in input.expected ? input.expected : null;
     if (expected !== null) beginnings.saw(operation, input.key, expected.value);
-    // A swap of a value for the same is but a look at it.
+    // A swap to the same value is only a read.
     if (input.kind === 'put' || (input.kind === 'compareAndSwap' && expected?.value !== input.value))
       beginnings.wrote(operation, input.key, input.value);
     else if (outcome.status === 'ok' && outcome.output.kind === 'get')
@@ -608,12 +629,12 @@ export function beginningsOf(registers: readonly KvOperation[]): Map<string, rea
   return beginnings.all();
 }
 
-/** What made it so, before all else. */
-export function preparing(beginnings: ReadonlyMap<string, readonly boolean[]>): KvOperation[] {
+/** Returns the setup writes for the registers that most likely started at 0. */
+export function setupWrites(beginnings: ReadonlyMap<string, readonly boolean[]>): KvOperation[] {
   return [...beginnings]
     .filter(([, [likeliest]]) => likeliest)
     .map(([key], place) =>
-      inTheBeginning<KvInput, KvOutput>(place, { kind: 'put', key, value: '0' }, { kind: 'put' }),
+      setupOperation<KvInput, KvOutput>(place, { kind: 'put', key, value: '0' }, { kind: 'put' }),
     );
 }
 
@@ -624,20 +645,23 @@ function stepsGiven({ callNs }: ObjectOperation, value: unknown): readonly (read
   throw new HistoryFormatError(Math.floor(callNs), expected, excerpt(asWritten(ednOf(value))));
 }
 
-/** The answer has all the steps. Who reads may ask for nothing in particular. */
+/** Takes the steps from the response, because a read request may not list any. */
 function withSteps(call: ObjectOperation): ObjectOperation {
   const { input, outcome } = call;
-  const asked = input.f === 'read' ? [] : input.value;
-  return { ...call, input: { ...input, value: outcome.status === 'ok' ? outcome.output : asked } };
+  const request = input.f === 'read' ? [] : input.value;
+  return { ...call, input: { ...input, value: outcome.status === 'ok' ? outcome.output : request } };
 }
 
-/** Ways in which registers that are read and written together may have begun, the likeliest first. Throws HistoryFormatError. */
-export function withBeginnings(asked: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
-  const beginnings = new Beginnings();
-  const calls = asked.map(withSteps);
+/**
+ * Returns the history once per candidate initial state of its registers, most likely first. Throws
+ * HistoryFormatError.
+ */
+export function withInitialValues(request: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
+  const beginnings = new InitialValues();
+  const calls = request.map(withSteps);
   for (const call of calls) {
     const steps = stepsGiven(call, call.input.value);
-    /** What it found, and then what it made of it. */
+    /** The last value that this transaction read or wrote for each register. */
     const own = new Map<string, unknown>();
     for (const [verb, name, value = null] of steps) {
       const key = JSON.stringify([call.input.key ?? null, name]);
@@ -656,14 +680,14 @@ export function withBeginnings(asked: readonly ObjectOperation[]): (readonly Obj
     }
     if (began.size === 0) return calls;
     const prepared = [...began].map(([key, value], place) =>
-      inTheBeginning<Call, unknown>(place, { f: 'txn', value, ...(key === null ? {} : { key }) }, value),
+      setupOperation<Call, unknown>(place, { f: 'txn', value, ...(key === null ? {} : { key }) }, value),
     );
     return [...prepared, ...calls];
   });
 }
 
 /** `:cas [1 2]`, `:read [x 3]` */
-export function registerWords(input: KvInput, output: KvOutput | undefined): string {
+export function formatRegisterCall(input: KvInput, output: KvOutput | undefined): string {
   const keyed = (value: string): string => (input.key === jepsenRegister ? value : `[${input.key} ${value}]`);
   if (input.kind === 'put') return `:write ${keyed(input.value)}`;
   if (input.kind === 'compareAndSwap' && 'value' in input.expected)
@@ -671,20 +695,22 @@ export function registerWords(input: KvInput, output: KvOutput | undefined): str
   return `:read ${keyed(output?.kind === 'get' ? (output.value ?? 'nil') : 'nil')}`;
 }
 
-/** Texts that can be appended to, as in Porcupine's logs. Throws HistoryFormatError. */
+/**
+ * Converts a history to operations on appendable strings, as in Porcupine's logs. Throws HistoryFormatError.
+ */
 export function textsOf({ operations }: JepsenHistory): TextOperation[] {
-  // Keys that are all texts need no quotes to be told apart.
+  // If all keys are strings, they are unambiguous without quotes.
   const areTexts = operations.every(({ input: { key } }) => key instanceof Object && 'text' in key);
   return operations.map((operation) => {
     const { input, outcome } = operation;
     const kind = input.kind as TextInput['kind'];
     const key = (areTexts ? textOf : identityOf)(input.key ?? jepsenRegister);
     if (kind !== 'get' && input.value === null)
-      throw new HistoryFormatError(Math.floor(operation.callNs), `a text to ${kind}`, 'nil');
-    const asked = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
-    if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
+      throw new HistoryFormatError(Math.floor(operation.callNs), `a string to ${kind}`, 'nil');
+    const request = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
+    if (outcome.status !== 'ok') return { ...operation, input: request, outcome };
     const output = kind === 'get' ? (outcome.output === null ? '' : textOf(outcome.output)) : null;
-    return { ...operation, input: asked, outcome: { status: 'ok', output } };
+    return { ...operation, input: request, outcome: { status: 'ok', output } };
   });
 }
 
@@ -697,20 +723,20 @@ const stepKinds = new Map<string | null, Step['kind']>([
 ]);
 
 function stepKindOf(verb: Edn | undefined): Step['kind'] | undefined {
-  return stepKinds.get(wordOf(verb));
+  return stepKinds.get(keywordOf(verb));
 }
 
 /** Transactions of lists (`:append`) or of registers (`:w`), both with `:r`. Throws HistoryFormatError. */
 export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
   return operations.map((operation) => {
     const { input, outcome, callNs, returnNs } = operation;
-    const asked = { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const;
+    const request = { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const;
     const timed = hasCalls ? operation : { ...operation, returnNs: null, returnSequence: null };
-    if (outcome.status !== 'ok') return changed<typeof asked, readonly Step[]>(timed, asked, outcome);
+    if (outcome.status !== 'ok') return changed<typeof request, readonly Step[]>(timed, request, outcome);
     const output = hasCalls
       ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output, input.key)
-      : asked.steps;
-    return changed(timed, asked, { status: 'ok', output });
+      : request.steps;
+    return changed(timed, request, { status: 'ok', output });
   });
 }
 
@@ -739,18 +765,18 @@ function isAtom(value: Edn): value is Value {
   return value === null || typeof value !== 'object';
 }
 
-/** Long lists are read over and over: they are not copied. */
+/** Avoids a copy where possible, because long lists are read many times. */
 function listOf(values: readonly Edn[]): readonly Value[] {
   return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : identityOf(each)));
 }
 
-/** Texts that would be taken for a keyword or a long integer keep their quotes. */
-const mistakable = /^[:"]|^-?\d{16,}$/;
+/** Strings that look like a keyword or a long integer keep their quotes. */
+const ambiguousString = /^[:"]|^-?\d{16,}$/;
 
-/** Plain data. Sets become arrays; within other values in one order, so that equal ones stay so. */
+/** Converts EDN to plain data. Sets become arrays. Nested sets are sorted so that equal sets stay equal. */
 function plainOf(value: Edn, isWithin = false): unknown {
   if (value === null || typeof value !== 'object') return value;
-  if ('text' in value) return mistakable.test(value.text) ? identityOf(value) : value.text;
+  if ('text' in value) return ambiguousString.test(value.text) ? identityOf(value) : value.text;
   if (value instanceof Map)
     return new Map([...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => [key, plainOf(each, true)]));
   const items = value as readonly Edn[];
@@ -759,12 +785,15 @@ function plainOf(value: Edn, isWithin = false): unknown {
   return ordered.map((each) => plainOf(each, true));
 }
 
-/** Whether a verb puts one value in. A counter's add may be answered with the count. */
+/** Whether a verb inserts one value. A counter's add does not: its response may be the new count. */
 function puts(verb: string, model: string): boolean {
   return verb === 'enqueue' || verb === 'push' || (verb === 'add' && model.endsWith('set'));
 }
 
-/** Operations of any object. If all that was asked and answered are tuples [key value], there are several. Throws HistoryFormatError. */
+/**
+ * Converts a history to generic object operations. If all requests and responses are [key value] tuples, each
+ * key is a separate object. Throws HistoryFormatError.
+ */
 export function callsOf(history: JepsenHistory, model: string): ObjectOperation[] {
   const operations = history.operations.some(isFinal)
     ? history.operations.filter((each) => each.input.kind !== 'read' || isFinal(each))
@@ -781,31 +810,31 @@ export function callsOf(history: JepsenHistory, model: string): ObjectOperation[
     const { input, outcome, client = '' } = operation;
     if (isKeyed) requireSameKey(operation);
     const [tuple, called] = parted(input.value);
-    const answered = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
+    const response = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
     const isPut = puts(input.kind, model);
     const key = input.key ?? tuple;
     const call: Call = {
       f: input.kind,
-      value: plainOf(isPut && tellsValue(called, answered) ? answered : called, isPut),
+      value: plainOf(isPut && reportsValue(called, response) ? response : called, isPut),
       by: client,
       ...(key === undefined ? {} : { key: identityOf(key) }),
     };
     if (outcome.status !== 'ok') return changed(operation, call, outcome);
     const isOne = input.kind !== 'read' && input.kind !== 'drain';
-    return changed(operation, call, { status: 'ok', output: plainOf(answered, isOne) });
+    return changed(operation, call, { status: 'ok', output: plainOf(response, isOne) });
   });
 }
 
 /** `:dequeue 3`, `:acquire` */
-export function callWords({ f, value, key }: Call, output: unknown): string {
+export function formatCall({ f, value, key }: Call, output: unknown): string {
   const shown = output ?? value ?? null;
-  const told = asWritten(ednOf(shown));
-  if (key !== undefined) return `:${f} [${key} ${told}]`;
-  return shown === null ? `:${f}` : `:${f} ${told}`;
+  const formatted = asWritten(ednOf(shown));
+  if (key !== undefined) return `:${f} [${key} ${formatted}]`;
+  return shown === null ? `:${f}` : `:${f} ${formatted}`;
 }
 
 function ednOf(value: unknown): Edn {
-  if (typeof value === 'string') return mistakable.test(value) ? value : { text: value };
+  if (typeof value === 'string') return ambiguousString.test(value) ? value : { text: value };
   if (Array.isArray(value)) return value.map(ednOf);
   if (value instanceof Map)
     return new Map([...(value as ReadonlyMap<string, unknown>)].map(([key, each]) => [key, ednOf(each)]));

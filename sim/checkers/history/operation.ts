@@ -1,23 +1,29 @@
 /**
- * What every checker reads: operations from call to answer, as clients saw them, and the order in which that happened. Plain data, made by the
- * simulator or read from a file. Checkers know nothing else of a run.
+ * The input of every checker: operations as clients observed them, from call to response. A history is plain
+ * data, recorded by the simulator or read from a file. Checkers see nothing else of a run.
  */
 
-/** One operation from its call to its answer. Virtual time has ties, so events are ordered by (ns, sequence). */
+/** One operation, from call to response. Virtual time has ties, so events are ordered by (ns, sequence). */
 export interface Operation<Input, Output> {
   /** Unique within the history. */
   readonly id: number;
-  /** Who asked. One process has one operation open at a time; after an unknown outcome a client goes on as a new one. */
+  /**
+   * The calling process. A process has at most one pending operation. After an unknown outcome, the client
+   * continues as a new process.
+   */
   readonly process: number;
-  /** What people call who asked, when there is a better name than the process' number. */
+  /** The caller's display name. Default: derived from the process number. */
   readonly client?: string;
-  /** Where the call stands in the file that the history was read from. */
+  /** The line of the call, if the history was read from a file. */
   readonly line?: number;
   readonly input: Input;
   readonly callNs: number;
   /** Counts calls and returns together: no two events of a history share (ns, sequence). */
   readonly callSequence: number;
-  /** Null when no answer ever came. For an unknown outcome it is when the client gave up, and bounds nothing. */
+  /**
+   * Null if no response arrived. For an unknown outcome this is when the client gave up, which does not bound
+   * when the operation took effect.
+   */
   readonly returnNs: number | null;
   readonly returnSequence: number | null;
   readonly outcome: Outcome<Output>;
@@ -25,9 +31,9 @@ export interface Operation<Input, Output> {
 
 export type Outcome<Output> =
   | { readonly status: 'ok'; readonly output: Output }
-  /** Refused before it could have an effect: certainly never applied. */
+  /** Rejected, and certainly never applied. */
   | { readonly status: 'fail' }
-  /** May have been applied, may be applied at any later time, may never be. */
+  /** Indeterminate: the operation may take effect at any time after its call, or never. */
   | { readonly status: 'unknown' };
 
 // --- transactions of lists and registers
@@ -39,31 +45,38 @@ export type Step =
   /** A list's elements, or what a register held: null before the first write. */
   | { readonly kind: 'read'; readonly key: string; readonly value: Value | readonly Value[] };
 
-/** The output are the steps with what they read. What an unanswered transaction read is not known. */
+/**
+ * The output is the steps with their read results. The reads of a transaction without a response are unknown.
+ */
 export type Transaction = Operation<
   { readonly kind: 'txn'; readonly steps: readonly Step[] },
   readonly Step[]
 >;
 
-/** What was asked of an object, as most histories write it: a function and its argument (`:f :enqueue, :value 3`). Answers are plain data. */
+/**
+ * A request to an object: a function and its argument (`:f :enqueue, :value 3`). Responses are plain data.
+ */
 export interface Call {
   /** `read`, `enqueue`, `acquire` */
   readonly f: string;
   readonly value?: unknown;
-  /** Where a history is about several objects of a kind. */
+  /** Identifies the object, if the history covers several. */
   readonly key?: string;
-  /** Who asks, for objects that care: the holder of a lock. */
+  /** The caller, for objects that track it, such as a lock and its holder. */
   readonly by?: string;
 }
 
 export type ObjectOperation = Operation<Call, unknown>;
 
-/** The answer to a watch whose client found that revisions went back, by the name of that error in Jepsen's test of etcd. */
+/** The result of a watch whose revisions decreased. Named after the error in Jepsen's etcd test. */
 export const watchWentBack = ':nonmonotonic-watch';
 
-// --- texts
+// --- appendable strings
 
-/** A store of texts that can be appended to, as in MIT's key-value labs. An absent key holds the empty text. */
+/**
+ * A request to a store of appendable strings, as in MIT's key-value labs. An absent key holds the empty
+ * string.
+ */
 export interface TextInput {
   readonly kind: 'get' | 'put' | 'append';
   readonly key: string;
@@ -71,7 +84,7 @@ export interface TextInput {
   readonly value: string;
 }
 
-/** What a get answered; null for the others. */
+/** The value that a get returned. Null for a put or an append. */
 export type TextOutput = string | null;
 
 export type TextOperation = Operation<TextInput, TextOutput>;
@@ -90,7 +103,7 @@ export interface Timeline {
   readonly events: Int32Array;
 }
 
-/** Orders by (ns, sequence). `isOpen` says which operations have no return that binds. */
+/** Orders events by (ns, sequence). Operations for which `isOpen` is true get no return event. */
 export function timelineOf<Input, Output>(
   operations: readonly Operation<Input, Output>[],
   isOpen: (operation: Operation<Input, Output>) => boolean,
@@ -100,7 +113,7 @@ export function timelineOf<Input, Output>(
   return times.inOrder();
 }
 
-/** Calls and returns as columns, one operation after the other. */
+/** Collects call and return times in typed arrays, one row per operation. */
 export class Times {
   private readonly callNs: Float64Array;
   private readonly callSequence: Float64Array;
@@ -134,7 +147,7 @@ export class Times {
     const all = Array.from({ length: this.count }, (_, at) => at);
     const calls = sortedBy(all, callNs, callSequence);
     const returns = sortedBy(this.closed, returnNs, returnSequence);
-    // Equal (ns, sequence) would be a foreign history's: a call then comes before a return, which rules less out.
+    // Only imported histories have ties in (ns, sequence). Putting the call first excludes fewer orders.
     const callIsFirst = (call: number, end: number): boolean => {
       const difference = (callNs[call] as number) - (returnNs[end] as number);
       if (difference !== 0) return difference < 0;
@@ -144,12 +157,12 @@ export class Times {
   }
 }
 
-/** Places an operation may be away from its own, on average, before a general sort is cheaper. */
+/** The average displacement per item above which a general sort beats insertion sort. */
 const displacementMax = 64;
 
 /**
- * Sorts by (ns, sequence); equal ones keep their order. Histories come ordered by call, so that returns are off by no more
- * than the number of clients, which insertion sorts fastest.
+ * Stable sort by (ns, sequence). Histories are ordered by call, so returns are displaced by about the number
+ * of clients at most. Insertion sort is fastest for such input.
  */
 function sortedBy(positions: readonly number[], ns: Float64Array, sequence: Float64Array): Int32Array {
   const compare = (a: number, b: number): number =>

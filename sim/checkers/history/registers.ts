@@ -1,9 +1,10 @@
 /**
- * Operations on single keys, each a register that is judged by itself: by values, so that histories without revisions can be judged, too.
+ * Operations on single keys. Each key is checked separately as a register, by value, so revisions are not
+ * required.
  */
 import type { Operation } from './operation.ts';
 
-/** What clients ask of etcd's key-value store, one key at a time. Keys and values are text. */
+/** A single-key request to etcd's key-value store. Keys and values are strings. */
 export type KvInput =
   | { readonly kind: 'get'; readonly key: string }
   | { readonly kind: 'put'; readonly key: string; readonly value: string }
@@ -15,12 +16,14 @@ export type KvInput =
       readonly value: string;
     };
 
-/** What a compare-and-swap compares with: the value (null: the key is absent) or the mod revision (0: absent). */
+/**
+ * What a compare-and-swap compares with: the value (null: the key is absent) or the mod revision (0: absent).
+ */
 export type Expected = { readonly value: string | null } | { readonly modRevision: number };
 
 /**
- * What a client heard. `revision` is the store's revision in the response's header: that of the write itself for a put, a
- * delete that deleted and a swap that succeeded. Revisions may be missing (other systems, old logs).
+ * The response that a client received. `revision` comes from the response header. For a successful write it
+ * is that write's own revision. Revisions may be missing (other systems, old logs).
  */
 export type KvOutput =
   | {

@@ -1,25 +1,26 @@
 /**
- * Judges a history by a model, and explains it if there is no order: `judgeHistory`. Every checker that searches for an order is a model
- * that goes through here.
+ * Checks a history against a model and explains any violation. Every checker that searches for a
+ * linearization goes through `checkAgainstModel`.
  *
- * Each part of a history (a key, a lock) is judged by itself. All begin with a small share of the budget, for most need little; those that
- * are left get ever larger ones. The first part that has no order settles the verdict and ends the search.
+ * Each partition of a history (a key, a lock) is checked separately. Each starts with a small share of the
+ * budget, which is enough for most. Undecided partitions get a larger share in every round. The first
+ * partition that is not linearizable ends the search.
  */
 import type { Operation } from '../history/operation.ts';
 import { explain, type Explanation, type ExplanationHints, StepBudget } from './explanation.ts';
 import {
   type Budget,
   fullModel,
-  type Judge,
+  type PartitionChecker,
   type Model,
   partsOf,
   type Possible,
   type SearchVerdict,
-  spentText,
+  describeSpentBudget,
 } from './model.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
-import { judgeSequential, sequentialGuarantee } from './sequential.ts';
-import { judgeByModel } from './wing_gong_lowe.ts';
+import { checkSequential, sequentialGuarantee } from './sequential.ts';
+import { searchByModel } from './wing_gong_lowe.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../trace/violation.ts';
 import { counted, summaryOf, withRemark, withSuffix } from '../history/messages.ts';
@@ -27,22 +28,25 @@ import { counted, summaryOf, withRemark, withSuffix } from '../history/messages.
 export const linearizabilityGuarantee = {
   id: 'history/linearizability',
   guarantee:
-    'Every operation on a key seems to happen at one moment between its call and its answer, and all answers fit the order of these moments (etcd: KV API guarantees, strict serializability).',
+    'Every operation on a key appears to take effect at one instant between its call and its response, and all responses are consistent with that order (etcd: KV API guarantees, strict serializability).',
 } as const;
 
 /** Each model has its own inputs and outputs. */
 // oxlint-disable-next-line typescript/no-explicit-any
 type Describe = (input: any, output: any) => string;
 
-/** What runs out of its budget is "unknown", which is not a pass. Explaining has a budget of its own, no larger. */
+/**
+ * If the budget runs out, the verdict is "unknown", which is not a pass. Explaining a violation has a
+ * separate budget of at most the same size.
+ */
 export interface CheckOptions extends Budget {
-  /** How sentences tell times; milliseconds unless told. */
+  /** Formats times in messages. Default: milliseconds of virtual time. */
   readonly time?: TimeText;
-  /** The promise as reports name it. */
+  /** The guarantee to name in the report. Default: `linearizabilityGuarantee`. */
   readonly guarantee?: Property;
-  /** An operation in the words of the history's own format, in place of the model's. */
+  /** Formats an operation in the history's own notation. Overrides the model's `describe`. */
   readonly describe?: Describe;
-  /** Its times only say in which order each process did its own. */
+  /** True if the history's times only give the order of operations within each process. */
   readonly isTimeless?: boolean;
 }
 
@@ -50,26 +54,26 @@ export interface LinearizabilityReport {
   readonly verdict: SearchVerdict;
   readonly checks: readonly HistoryCheck[];
   readonly violations: readonly Violation[];
-  /** Per part, ids in an order that explains every answer; empty where none was found. */
+  /** For each partition, the operation ids in a valid linearization. Empty if none was found. */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
-  /** Of the first part without an order. */
+  /** Explains the first partition that is not linearizable. */
   readonly explanations: readonly Explanation[];
 }
 
-/** Judges the parts of a history and explains the first that has no order. */
-export function judgeHistory<State, Input, Output>(
+/** Checks each partition of a history and explains the first one that is not linearizable. */
+export function checkAgainstModel<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   options: CheckOptions,
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'> = () => ({}),
 ): LinearizabilityReport {
-  const report = judgeInTime(history, model, options, hintsFor);
-  // The order in which it was written down is one of many.
+  const report = checkInRealTime(history, model, options, hintsFor);
+  // In a timeless history the recorded order is only one of many possible interleavings.
   if (options.isTimeless !== true || report.verdict === 'linearizable') return report;
-  return judgeByProcess(history, model, options);
+  return checkInProcessOrder(history, model, options);
 }
 
-function judgeInTime<State, Input, Output>(
+function checkInRealTime<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   options: CheckOptions,
@@ -82,13 +86,13 @@ function judgeInTime<State, Input, Output>(
     order: null,
     steps: 0,
   }));
-  const judge = judgeOf(model);
-  const illegal = judgeParts(parts, judge, options);
+  const checker = checkerFor(model);
+  const illegal = checkParts(parts, checker, options);
   const open = illegal === null ? parts.filter(({ order }) => order === null) : [];
   const explanations: Explanation[] = [];
   if (illegal !== null) {
-    const words = describe === undefined ? model : { ...model, describe };
-    const partition = { ...illegal, model: fullModel(words), judge };
+    const described = describe === undefined ? model : { ...model, describe };
+    const partition = { ...illegal, model: fullModel(described), checker };
     const budget = new StepBudget(illegal.operations.length, stepsMax, illegal.steps);
     explanations.push(explain(partition, { time, ...hintsFor(illegal.key) }, budget));
   }
@@ -109,7 +113,7 @@ function judgeInTime<State, Input, Output>(
     detail:
       open.length === 0
         ? size
-        : withRemark(size, withSuffix(spentText(options), names === '' ? '' : `: ${names}`)),
+        : withRemark(size, withSuffix(describeSpentBudget(options), names === '' ? '' : `: ${names}`)),
   };
   return {
     verdict,
@@ -123,14 +127,14 @@ function judgeInTime<State, Input, Output>(
   };
 }
 
-/** Each process keeps its own order, and that is all. */
-function judgeByProcess<State, Input, Output>(
+/** Checks sequential consistency: only the order within each process is binding. */
+function checkInProcessOrder<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   options: CheckOptions,
 ): LinearizabilityReport {
   const { describe, time = virtualTime } = options;
-  const { verdict, order, violations } = judgeSequential(
+  const { verdict, order, violations } = checkSequential(
     history,
     describe === undefined ? model : { ...model, describe },
     options,
@@ -138,41 +142,41 @@ function judgeByProcess<State, Input, Output>(
   );
   const status = ({ linearizable: 'passed', violation: 'violated', unknown: 'unknown' } as const)[verdict];
   const size = counted([...partsOf(history, model).values()].flat().length, 'operation');
-  const detail = verdict === 'unknown' ? withRemark(size, spentText(options)) : size;
+  const detail = verdict === 'unknown' ? withRemark(size, describeSpentBudget(options)) : size;
   const checks = [{ ...sequentialGuarantee, status, detail }];
   return { verdict, checks, violations, linearizations: [{ key: '', operations: order }], explanations: [] };
 }
 
-/** A violation that may rest on something that nobody was told. */
+/** Downgrades a report to "unknown", for a violation that may be due to information the history lacks. */
 export function undecided(report: LinearizabilityReport, why: StructuredMessage): LinearizabilityReport {
   const checks = report.checks.map((check) => ({ ...check, status: 'unknown' as const, detail: why }));
   return { ...report, verdict: 'unknown', checks, violations: [] };
 }
 
-/** The model's fast way where it fits, else the search. */
-function judgeOf<State, Input, Output>(model: Model<State, Input, Output>): Judge<Input, Output> {
-  const search = judgeByModel(model);
+/** Uses the model's fast path where it applies, and the general search otherwise. */
+function checkerFor<State, Input, Output>(model: Model<State, Input, Output>): PartitionChecker<Input, Output> {
+  const search = searchByModel(model);
   return (operations, budget) => model.fast?.(operations, budget) ?? search(operations, budget);
 }
 
 interface Part<Input, Output> {
   readonly key: string;
-  /** Those that say something, in the order of the history. */
+  /** The operations that constrain the order, in history order. */
   readonly operations: readonly Operation<Input, Output>[];
-  /** One that explains every answer, as positions; null while there is none. */
+  /** A valid linearization, as indexes into `operations`. Null until one is found. */
   order: readonly number[] | null;
-  /** Of its last search. */
+  /** Steps used by the last search of this partition. */
   steps: number;
 }
 
-/** Steps for each operation in the first round, and how much more there is in the next. */
+/** Steps per operation in the first round, and the factor by which that grows each round. */
 const firstSharePerOperation = 64;
 const growth = 8;
 
-/** Returns the first part that has no order. */
-function judgeParts<Input, Output>(
+/** Returns the first partition that is not linearizable, or null. */
+function checkParts<Input, Output>(
   parts: readonly Part<Input, Output>[],
-  judge: Judge<Input, Output>,
+  checker: PartitionChecker<Input, Output>,
   budget: Budget,
 ): Part<Input, Output> | null {
   let left = budget.stepsMax;
@@ -181,13 +185,13 @@ function judgeParts<Input, Output>(
     const still: Part<Input, Output>[] = [];
     for (const [at, part] of waiting.entries()) {
       const fair = Math.floor(left / (waiting.length - at));
-      // The only one that is left keeps nobody waiting, and need not begin anew.
+      // The last partition gets the whole remaining budget, so its search need not restart.
       const stepsMax = waiting.length === 1 ? fair : Math.min(fair, share * (part.operations.length + 1));
-      const { verdict, order, steps } = judge(part.operations, { ...budget, stepsMax });
+      const { verdict, order, steps } = checker(part.operations, { ...budget, stepsMax });
       part.steps = steps;
       if (verdict === 'violation') return part;
       if (verdict === 'linearizable') part.order = order;
-      // Not if there is no more to give it, or if it was not steps that it lacked.
+      // Retry only if the search ran out of steps and the next round can give it more.
       else if (steps > stepsMax && stepsMax < fair) still.push(part);
       left = Math.max(0, left - steps);
     }

@@ -1,17 +1,17 @@
 /**
- * Says why a history has no order, in sentences that a person can check by hand.
+ * Explains why a history is not linearizable, in a form that a person can verify by hand.
  *
- * First the culprit: the history is cut off ever earlier, until the shortest part that can't be explained is left; the operation that
- * returned last in it has no place. Then everything is removed that the contradiction does not need. What is left is mostly two or three
- * operations, and each place where the culprit could go is excluded by a time or by a state:
+ * First, a binary search finds the shortest prefix that is not linearizable. The last operation to return in
+ * that prefix is the culprit. Then everything that the contradiction does not need is dropped, which usually
+ * leaves two or three operations. Real time or the model's state excludes each position for the culprit:
  *
  *     put(x, "1") by client 1, from 10 ms to 20 ms
  *     get(x) = absent by client 2, from 30 ms to 40 ms  <- has no place
  *     Before put(x, "1")? No: that had returned at 20 ms, and this one began at 30 ms.
  *     Right after put(x, "1")? No: the value is "1" then.
  *
- * Removing a write would make liars of those who saw it. So operations are not removed but loosened: a loosened write may have taken
- * effect at any time after its call, or never.
+ * Deleting a write would invalidate the reads that saw it. So writes are relaxed instead: a relaxed write may
+ * take effect at any time after its call, or never.
  */
 import type { Operation } from '../history/operation.ts';
 import { type FullModel, impossible, isOpen, type Partition } from './model.ts';
@@ -19,40 +19,43 @@ import { spanText, type TimeText } from './report.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { counted, indented, summaryOf } from '../history/messages.ts';
 
-/** Why a part of a history is not linearizable: sentences for people, ids for the page. Operations go by their ids. */
+/** Why a partition is not linearizable: messages for people, and operation ids for the viewer. */
 export interface Explanation extends StructuredMessage {
   readonly key: string;
   /** The operation that can't be placed, and when it returned. */
   readonly culprit: number;
   readonly atNs: number;
   readonly details: readonly StructuredMessage[];
-  /** An order of the longest explainable prefix, by time of return. Pending and unknown ones only where needed. */
+  /**
+   * A linearization of the longest valid prefix (by return time). Includes pending and unknown operations
+   * only where needed.
+   */
   readonly prefix: readonly number[];
-  /** These contradict each other whatever the others did; the culprit comes last. */
+  /** Operations that contradict each other regardless of the rest. The culprit comes last. */
   readonly contradiction: readonly number[];
-  /** Not held to anything, but what they could have written was seen by one in the contradiction. */
+  /** Relaxed writes whose value an operation in the contradiction observed. */
   readonly possible: readonly number[];
   /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
   readonly smallest: boolean;
-  /** Where the culprit can't go, for one order of the others. */
+  /** The positions excluded for the culprit, in one valid order of the other operations. */
   readonly positions: readonly ExcludedPosition[];
   /** Real time within the contradiction: the first had returned before the second was called. */
   readonly edges: readonly { readonly before: number; readonly after: number }[];
 }
 
-/** Explains a partition that its judge calls a violation. */
+/** Explains a partition that its checker found not linearizable. */
 export function explain<State, Input, Output>(
   partition: Partition<State, Input, Output>,
   hints: ExplanationHints<State, Input, Output>,
   budget: StepBudget,
 ): Explanation {
-  const { model, judge, key } = partition;
-  const wording = new Wording(model, hints.time);
+  const { model, checker, key } = partition;
+  const formatter = new OperationFormatter(model, hints.time);
   const prefix = longestPrefix(partition, budget);
   const { culprit } = prefix;
   const { held, smallest } = smallestSubHistory(partition, prefix, budget);
   const orderOf = (operations: readonly Operation<Input, Output>[]): Operation<Input, Output>[] =>
-    judge(operations, { stepsMax: budget.perQuestion }).order.map(
+    checker(operations, { stepsMax: budget.perSearch }).order.map(
       (at) => operations[at] as Operation<Input, Output>,
     );
   const isHeld = new Set(held.filter((operation) => operation !== culprit));
@@ -62,18 +65,18 @@ export function explain<State, Input, Output>(
   );
   const possible = possibleOnes(partition, prefix, held, others, hints);
   const isExplained = others.length > 0 || isHeld.size === 0;
-  const positions = isExplained ? excludedPositions(model, wording, others, culprit) : [];
+  const positions = isExplained ? excludedPositions(model, formatter, others, culprit) : [];
   const context = {
     culprit,
     operations: partition.operations,
     refused: hints.refused ?? [],
     contradiction: held,
-    wording,
+    formatter,
   };
   const summary =
     hints.headline?.(context) ??
     msg('history/no-valid-position', '{operation}, has no place in any order of the operations{onKey}', {
-      operation: wording.withTimes(culprit),
+      operation: formatter.withTimes(culprit),
       onKey: onKey(key),
     });
   const orders = possible.length > 0 ? null : countOrders(model, [...isHeld]);
@@ -83,7 +86,7 @@ export function explain<State, Input, Output>(
     atNs: culprit.returnNs ?? culprit.callNs,
     ...summary,
     details: [
-      ...contradictionLines(wording, key, prefix.explained, held, possible, smallest),
+      ...contradictionLines(formatter, key, prefix.explained, held, possible, smallest),
       ...(held.length > 1 ? positionLines(positions, orders) : []),
     ],
     prefix: orderOf(prefix.operations.filter((operation) => operation !== culprit)).map(({ id }) => id),
@@ -95,7 +98,10 @@ export function explain<State, Input, Output>(
   };
 }
 
-/** Operations that are not held but worth a line: the shown order needs them, or they wrote what somebody found. */
+/**
+ * Returns the relaxed operations worth listing: those that the displayed order needs, or that wrote an
+ * observed value.
+ */
 function possibleOnes<State, Input, Output>(
   { model, operations: all }: Partition<State, Input, Output>,
   { operations, culprit }: Prefix<Input, Output>,
@@ -115,7 +121,7 @@ function possibleOnes<State, Input, Output>(
 const possibleLinesMax = 8;
 
 function contradictionLines<State, Input, Output>(
-  wording: Wording<State, Input, Output>,
+  formatter: OperationFormatter<State, Input, Output>,
   key: string,
   explained: number | null,
   held: readonly Operation<Input, Output>[],
@@ -124,7 +130,7 @@ function contradictionLines<State, Input, Output>(
 ): StructuredMessage[] {
   const culprit = held.at(-1);
   const line = (operation: Operation<Input, Output>): StructuredMessage =>
-    indented(wording.withTimes(operation));
+    indented(formatter.withTimes(operation));
   const title =
     held.length === 1
       ? msg('history/contradicts-all', 'It contradicts all the others, wherever they are put:')
@@ -149,7 +155,7 @@ function contradictionLines<State, Input, Output>(
     ...lines,
     msg(
       'history/other-writers',
-      'Others wrote one of these values. Wherever they go after their calls, or if they had no effect, it does not help:',
+      'Other operations wrote one of these values. The contradiction remains whenever they take effect, or if they never do:',
     ),
     ...inOrderOfCalls(possible).slice(0, possibleLinesMax).map(line),
     ...(left > 0
@@ -158,7 +164,7 @@ function contradictionLines<State, Input, Output>(
   ];
 }
 
-/** Where there is but one object it has no name. */
+/** The key is empty if the history has only one object. */
 function onKey(key: string): MessageField {
   return key === '' ? '' : msg('history/on-key', ' on {key}', { key });
 }
@@ -167,7 +173,7 @@ function prefixLine(key: string, explained: number | null): StructuredMessage {
   if (explained === null)
     return msg(
       'history/no-order',
-      'Not all operations{onKey} can be put in an order that explains every answer.',
+      'Not all operations{onKey} can be put in an order that explains every response.',
       { onKey: onKey(key) },
     );
   if (explained === 0)
@@ -177,7 +183,7 @@ function prefixLine(key: string, explained: number | null): StructuredMessage {
   const first = explained === 1 ? msg('unit/operation', 'operation') : counted(explained, 'operation');
   return msg(
     'history/valid-prefix',
-    "The first {operations}{onKey} to return can be put in an order that explains every answer; the next one can't be added.",
+    "The first {operations}{onKey} to return can be put in an order that explains every response; the next one can't be added.",
     { operations: first, onKey: onKey(key) },
   );
 }
@@ -199,7 +205,10 @@ function positionLines(positions: readonly ExcludedPosition[], orders: number | 
   ];
 }
 
-/** Of a contradiction that could not be made small: thousands of operations would make millions of edges. */
+/**
+ * The largest contradiction for which edges are computed. Thousands of operations would yield millions of
+ * edges.
+ */
 const drawnMax = 200;
 
 function edgesWithin<Input, Output>(
@@ -221,48 +230,51 @@ export interface HeadlineContext<State, Input, Output> {
   readonly refused: readonly Operation<Input, Output>[];
   /** The culprit and those it contradicts. */
   readonly contradiction: readonly Operation<Input, Output>[];
-  readonly wording: Wording<State, Input, Output>;
+  readonly formatter: OperationFormatter<State, Input, Output>;
 }
 
-/** What explaining can use beside the model. */
+/** Optional inputs that improve an explanation. */
 export interface ExplanationHints<State, Input, Output> {
   readonly time: TimeText;
   readonly refused?: readonly Operation<Input, Output>[];
-  /** Says the violation in one sentence, or null if it can't. */
+  /** Summarizes the violation in one line. Return null to use the generic summary. */
   readonly headline?: (context: HeadlineContext<State, Input, Output>) => StructuredMessage | null;
-  /** Whether an open operation could explain what one of the others found. */
+  /** Whether an open operation could explain a value that one of the `held` operations observed. */
   readonly couldExplain?: (
     open: Operation<Input, Output>,
     held: readonly Operation<Input, Output>[],
   ) => boolean;
 }
 
-/** A part of a second. */
+/** Takes less than a second. */
 const verdictStepsMax = 2_000_000;
 
-/** Steps that are left for explaining. Explaining stops where they end, with what was found until then. */
+/** The search steps left for an explanation. When they run out, the best result so far is used. */
 export class StepBudget {
   left: number;
-  /** So that one hard question doesn't take everything. */
-  readonly perQuestion: number;
+  /** The limit per search, so that one hard search cannot use the whole budget. */
+  readonly perSearch: number;
 
-  /** `verdictSteps`: what it took to find the violation. To find the culprit is to ask that again some 15 times. */
+  /**
+   * `verdictSteps` is the cost of finding the violation. Finding the culprit repeats that search about 15
+   * times.
+   */
   constructor(operations: number, stepsMax: number, verdictSteps: number) {
     const again = Math.min(verdictSteps, verdictStepsMax);
     this.left = Math.min(stepsMax, Math.max(200_000, 300 * operations, 15 * again));
-    this.perQuestion = Math.max(20_000, 20 * operations, 2 * again);
+    this.perSearch = Math.max(20_000, 20 * operations, 2 * again);
   }
 }
 
 type Verdict = 'linearizable' | 'violation' | 'unknown';
 
-function judgeWithin<State, Input, Output>(
-  { judge }: Partition<State, Input, Output>,
+function checkWithinBudget<State, Input, Output>(
+  { checker }: Partition<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
   budget: StepBudget,
 ): Verdict {
-  const { verdict, steps } = judge(operations, {
-    stepsMax: Math.max(1, Math.min(budget.left, budget.perQuestion)),
+  const { verdict, steps } = checker(operations, {
+    stepsMax: Math.max(1, Math.min(budget.left, budget.perSearch)),
   });
   budget.left -= steps;
   return verdict;
@@ -285,9 +297,8 @@ export function precedes<Input, Output>(a: Operation<Input, Output>, b: Operatio
 }
 
 /**
- * Holds only some operations to their answers and their times of return. The others are loosened: writes may have taken effect
- * or not, at any time after their calls; reads are left out. Leaving writes out, too, would make lies out of those who saw
- * them; loosening one can only make a history easier to explain.
+ * Keeps the responses and return times of the `held` operations, and relaxes the rest. A relaxed write gets
+ * an unknown outcome, and a relaxed read is dropped. Relaxing can only make a history easier to linearize.
  */
 function holdingOnly<State, Input, Output>(
   { operations, model }: Pick<Partition<State, Input, Output>, 'operations' | 'model'>,
@@ -303,9 +314,9 @@ function holdingOnly<State, Input, Output>(
 }
 
 interface Prefix<Input, Output> {
-  /** How many operations can be explained, in the order of their returns; null if the budget didn't suffice to tell. */
+  /** The length of the valid prefix, in order of return. Null if the budget ran out first. */
   readonly explained: number | null;
-  /** The next one to return: it can't be. */
+  /** The next operation to return, which cannot be linearized. */
   readonly culprit: Operation<Input, Output>;
   /** What had been called when the culprit returned; those still pending then are unknown. */
   readonly operations: readonly Operation<Input, Output>[];
@@ -323,12 +334,13 @@ function longestPrefix<State, Input, Output>(
     const held = new Set(returned.slice(0, count));
     return holdingOnly({ operations: called, model: partition.model }, (operation) => held.has(operation));
   };
-  // Linearizability is prefix-closed: find the first count that is a violation. All of them is one.
+  // Linearizability is prefix-closed, so binary search for the shortest violating prefix. The full history is
+  // known to violate.
   let [low, high] = [0, returned.length];
   let exact = true;
   while (high - low > 1) {
     const middle = (low + high) >> 1;
-    const verdict = judgeWithin(partition, until(middle), budget);
+    const verdict = checkWithinBudget(partition, until(middle), budget);
     if (verdict === 'violation') high = middle;
     else low = middle;
     exact &&= verdict !== 'unknown';
@@ -341,13 +353,19 @@ function longestPrefix<State, Input, Output>(
 }
 
 interface SmallestSubHistory<Input, Output> {
-  /** Held to their answers, the culprit among them: they contradict each other whatever the others did. */
+  /**
+   * The operations that were not relaxed, including the culprit. They contradict each other regardless of the
+   * rest.
+   */
   readonly held: readonly Operation<Input, Output>[];
-  /** False if the budget ran out, so that it may be possible with fewer. */
+  /** False if the budget ran out, so a smaller contradiction may exist. */
   readonly smallest: boolean;
 }
 
-/** Loosens operations while the contradiction stays: halves first, then ever smaller pieces, then one by one. */
+/**
+ * Relaxes operations while the contradiction remains: first in large chunks, then in smaller ones, then one
+ * by one.
+ */
 function smallestSubHistory<State, Input, Output>(
   partition: Partition<State, Input, Output>,
   { culprit, operations }: Prefix<Input, Output>,
@@ -356,7 +374,7 @@ function smallestSubHistory<State, Input, Output>(
   const scope = { operations, model: partition.model };
   let decided = true;
   const contradicts = (kept: ReadonlySet<Operation<Input, Output>>): boolean => {
-    const verdict = judgeWithin(
+    const verdict = checkWithinBudget(
       partition,
       holdingOnly(scope, (operation) => kept.has(operation)),
       budget,
@@ -364,7 +382,7 @@ function smallestSubHistory<State, Input, Output>(
     decided &&= verdict !== 'unknown';
     return verdict === 'violation';
   };
-  // Reads go first, so that what stays speaks of writes where it can.
+  // Drop reads first, so that the explanation uses writes where possible.
   const isWrite = ({ input, outcome }: Operation<Input, Output>): boolean =>
     outcome.status === 'ok' && partition.model.writes(input, outcome.output);
   const closed = operations.filter((operation) => operation !== culprit && !isOpen(operation));
@@ -380,29 +398,35 @@ function smallestSubHistory<State, Input, Output>(
         at += piece;
       }
     }
-    // One by one until nothing can go any more.
+    // At chunk size 1, repeat until no operation can be dropped.
     if (piece > 1) piece = Math.min(piece >> 1, Math.max(1, held.length >> 1));
     else if (!dropped) break;
   }
   return { held: [...held.sort(compareReturns), culprit], smallest: decided && budget.left > 0 };
 }
 
-/** A place in an order of other operations where the culprit can't go, and what keeps it out. */
+/** A position where the culprit cannot be linearized, and the reason. */
 interface ExcludedPosition extends StructuredMessage {
-  /** Ids of the operations before and after the place; null at the ends. */
+  /** Ids of the operations before and after the position. Null at either end. */
   readonly after: number | null;
   readonly before: number | null;
   readonly by: 'real time' | 'state';
-  /** The operation that the culprit clashes with: it had returned before, or it finds another state then. */
+  /**
+   * The conflicting operation: it returned before the culprit was called, or it would observe the wrong
+   * state.
+   */
   readonly clash: number | null;
 }
 
 const positionLinesMax = 12;
 
-/** Goes through the places in `order`, one that explains all the others, and says of each why the culprit can't go there. */
+/**
+ * Explains, for each position in `order` (a linearization of the other operations), why the culprit cannot go
+ * there.
+ */
 function excludedPositions<State, Input, Output>(
   model: FullModel<State, Input, Output>,
-  wording: Wording<State, Input, Output>,
+  formatter: OperationFormatter<State, Input, Output>,
   order: readonly Operation<Input, Output>[],
   culprit: Operation<Input, Output>,
 ): ExcludedPosition[] {
@@ -419,9 +443,9 @@ function excludedPositions<State, Input, Output>(
         'history/position-before',
         'Before {barrier}? No: that had returned at {returnTime}, and this one began at {callTime}.',
         {
-          barrier: wording.name(barrier),
-          returnTime: wording.returned(barrier),
-          callTime: wording.called(culprit),
+          barrier: formatter.name(barrier),
+          returnTime: formatter.returned(barrier),
+          callTime: formatter.called(culprit),
         },
       ),
     });
@@ -434,8 +458,8 @@ function excludedPositions<State, Input, Output>(
     const place =
       previous === undefined
         ? msg('history/position-first', 'At the very beginning')
-        : msg('history/position-after', 'Right after {previous}', { previous: wording.name(previous) });
-    const { clash, reason } = clashAt(model, wording, state, order.slice(at), culprit);
+        : msg('history/position-after', 'Right after {previous}', { previous: formatter.name(previous) });
+    const { clash, reason } = clashAt(model, formatter, state, order.slice(at), culprit);
     positions.push({
       after: previous?.id ?? null,
       before: order[at]?.id ?? null,
@@ -457,7 +481,7 @@ function stepOf<State, Input, Output>(
 
 function clashAt<State, Input, Output>(
   model: FullModel<State, Input, Output>,
-  wording: Wording<State, Input, Output>,
+  formatter: OperationFormatter<State, Input, Output>,
   state: State,
   rest: readonly Operation<Input, Output>[],
   culprit: Operation<Input, Output>,
@@ -466,7 +490,7 @@ function clashAt<State, Input, Output>(
   if (fitted === impossible)
     return {
       clash: null,
-      reason: msg('history/state-mismatch', '{state} then', { state: wording.state(state) }),
+      reason: msg('history/state-mismatch', '{state} then', { state: formatter.state(state) }),
     };
   let next: State = fitted as State;
   for (const later of rest) {
@@ -477,7 +501,7 @@ function clashAt<State, Input, Output>(
         reason: msg(
           'history/later-state-mismatch',
           'it fits there, but for {later}, which comes later, {state} then',
-          { later: wording.name(later), state: wording.state(next) },
+          { later: formatter.name(later), state: formatter.state(next) },
         ),
       };
     }
@@ -516,8 +540,8 @@ function countOrders<State, Input, Output>(
   return orders >= ordersMax ? null : orders;
 }
 
-/** Words for operations of one model. */
-export class Wording<State, Input, Output> {
+/** Formats the operations and states of one model. */
+export class OperationFormatter<State, Input, Output> {
   private readonly model: FullModel<State, Input, Output>;
   readonly time: TimeText;
 
@@ -528,9 +552,9 @@ export class Wording<State, Input, Output> {
 
   /** `get(x) = "2" by client 3` */
   name({ input, outcome, process, client }: Operation<Input, Output>): StructuredMessage {
-    const said = this.model.describe(input, outcome.status === 'ok' ? outcome.output : undefined);
+    const call = this.model.describe(input, outcome.status === 'ok' ? outcome.output : undefined);
     return msg('history/operation', '{call} by {client}', {
-      call: said,
+      call,
       client: client ?? msg('history/client', 'client {process}', { process }),
     });
   }

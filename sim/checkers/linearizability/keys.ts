@@ -1,99 +1,102 @@
 /**
- * Single keys of etcd: `checkLinearizability`.
+ * Checks linearizability of single-key etcd operations. The entry point is `checkLinearizability`.
  *
- * Promised (etcd: KV API guarantees): every operation on a key seems to happen at one moment between its call and its answer. Broken by a
- * read that is served by a member which was cut off:
+ * etcd guarantees that every operation on a key appears to take effect at one instant between its call and
+ * its response (KV API guarantees). A stale read from a partitioned member violates this:
  *
  *     client 1   put(x, "1") |---|   put(x, "2") |---|
  *     client 2                                         get(x) = "1" |---|
  *
- * Values alone decide. Then the revisions that answers carry are checked by themselves: every write has its own, they grow in real time,
- * and a read names the revision of the write that it saw.
+ * The linearizability check uses values only. Revisions are then checked separately: each write has its own,
+ * they increase in real time, and a read reports the revision of the write that it observed.
  */
 import { timelineOf } from '../history/operation.ts';
 import type { Expected, KvInput, KvOperation, KvOutput } from '../history/registers.ts';
 import {
   type CheckOptions,
-  judgeHistory,
+  checkAgainstModel,
   linearizabilityGuarantee,
   type LinearizabilityReport,
 } from './check.ts';
-import { compareReturns, type HeadlineContext, precedes, Wording } from './explanation.ts';
+import { compareReturns, type HeadlineContext, precedes, OperationFormatter } from './explanation.ts';
 import {
   fullModel,
   impossible,
   isOpen,
-  type Judge,
+  type PartitionChecker,
   type Model,
   partsOf,
   type Possible,
   type SearchResult,
 } from './model.ts';
 import { Condition, noValue, type Register, RegisterTable } from './register.ts';
-import { judgeRegister } from './register_search.ts';
+import { checkRegister } from './register_search.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
-import { judgeUniqueWrites } from './unique_writes.ts';
+import { checkUniqueWrites } from './unique_writes.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Violation } from '../../trace/violation.ts';
 import { counted, indented, withSuffix } from '../history/messages.ts';
 
 export interface KeyOptions extends CheckOptions {
-  /** Revisions are those of each key by itself, not of the whole store. */
+  /** True if revisions count per key instead of across the whole store. */
   readonly hasVersions?: boolean;
 }
 
-/** Judges a history of single-key operations on etcd, by values and real time, then by the revisions that answers carry. */
+/** Checks a history of single-key etcd operations, first by values and real time, then by revisions. */
 export function checkLinearizability(
   history: readonly KvOperation[],
   options: KeyOptions,
 ): LinearizabilityReport {
-  const byCalls = judgeByCalls(history, options);
-  const judged =
+  const byCalls = checkInCallOrder(history, options);
+  const result =
     byCalls ??
-    judgeAtOnce(history, options) ??
-    judgeHistory(history, kvModelFor(history), options, (key) => ({
+    checkWithoutSearch(history, options) ??
+    checkAgainstModel(history, kvModelFor(history), options, (key) => ({
       refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
       headline: kvHeadline,
       couldExplain,
     }));
-  // That pass has seen that nobody names a revision.
+  // If the call-order pass succeeded, it already established that no response has a revision.
   const revisions = checkRevisions(byCalls === null && history.some(namesRevision) ? history : [], options);
-  const verdict = revisions.violations.length > 0 ? 'violation' : judged.verdict;
+  const verdict = revisions.violations.length > 0 ? 'violation' : result.verdict;
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
     status: revisions.violations.length > 0 ? 'violated' : 'passed',
     detail: msg('history/revisions-seen', '{revisions} seen', {
-      revisions: counted(revisions.looked, 'revision'),
+      revisions: counted(revisions.checkedCount, 'revision'),
     }),
   };
   return {
-    ...judged,
+    ...result,
     verdict,
-    checks: [...judged.checks, revisionCheck],
-    violations: [...judged.violations, ...revisions.violations],
+    checks: [...result.checks, revisionCheck],
+    violations: [...result.violations, ...revisions.violations],
   };
 }
 
-/** Keys whose values were each written once, without a search. Null: it takes one, or an explanation. */
-function judgeAtOnce(history: readonly KvOperation[], options: CheckOptions): LinearizabilityReport | null {
+/**
+ * Fast path for histories in which each value is written once. Returns null if a search or an explanation is
+ * needed.
+ */
+function checkWithoutSearch(history: readonly KvOperation[], options: CheckOptions): LinearizabilityReport | null {
   const registers = beginsWithRepeats(history) ? null : registersOf(history);
   if (registers === null) return null;
   let count = 0;
   const linearizations = [];
   for (const [key, register] of registers) {
     const { operations, ids } = register;
-    const judged = judgeUniqueWrites(register);
-    if (judged?.verdict !== 'linearizable') return null;
-    linearizations.push({ key, operations: judged.order.map((at) => ids[at] as number) });
+    const result = checkUniqueWrites(register);
+    if (result?.verdict !== 'linearizable') return null;
+    linearizations.push({ key, operations: result.order.map((at) => ids[at] as number) });
     count += operations.count;
   }
   return passed(linearizations, count, options);
 }
 
-/** Operations that show soon enough whether values come again. */
+/** How many leading operations to sample for repeated values. */
 const sampled = 256;
 
-/** Saves making columns of a whole history in vain. */
+/** A cheap test that avoids building columns for a history that the fast path would reject. */
 function beginsWithRepeats(history: readonly KvOperation[]): boolean {
   const puts = history
     .slice(0, sampled)
@@ -119,11 +122,11 @@ function passed(
 // --- few clients on many keys
 
 /**
- * Where operations on one key seldom overlap, the order of the calls is nearly the order that is sought. One pass finds it, and looks at each
- * operation while it is in the processor's cache. Null: that is not all there is to it (a write without an answer, a revision to check, much
- * overlap, a violation).
+ * Fast path for histories in which operations on a key rarely overlap, so that call order is almost a
+ * linearization. It makes one cache-friendly pass. Returns null on a write with an unknown outcome, a
+ * revision to check, heavy overlap or a violation.
  */
-export function judgeByCalls(
+export function checkInCallOrder(
   history: readonly KvOperation[],
   options: CheckOptions,
 ): LinearizabilityReport | null {
@@ -155,21 +158,22 @@ function isCalledBefore(a: KvOperation, b: KvOperation): boolean {
   return (a.callNs - b.callNs || a.callSequence - b.callSequence) < 0;
 }
 
-/** Steps that a key may spend on what does not fit at once: so many to begin with, and more for each operation. */
+/** The backtracking budget of one key: an initial number of steps, plus some for each operation. */
 const detours = { first: 256, perOperation: 4 } as const;
 
 /**
- * The order of one key so far. Each operation goes to its end if it fits there. One that does not waits for those that overlap with it; if none
- * of these helps, the last one that was placed is taken back, and the next is tried in its place:
+ * The linearization of one key so far. Each operation is appended if it fits. Otherwise it waits for the
+ * operations that overlap it. If none of those helps, the search backtracks by removing the last placed
+ * operation:
  *
- *     a   put 1 |------|                       behind a b there is no place for c: b is taken back
- *     b     put 2 |--|                         c can't pass b, which had returned: a is taken back
+ *     a   put 1 |------|                       c does not fit after a b: remove b
+ *     b     put 2 |--|                         c cannot precede b, which had returned: remove a
  *     c                    get = 1 |--|        b a c
  */
 class CallOrder {
   /** Positions in the history. */
   readonly placed: number[] = [];
-  /** In the order of their calls; the first `tried` of them lead nowhere as the next. */
+  /** Unplaced operations in call order. The first `tried` have already failed as the next operation. */
   private readonly waiting: number[] = [];
   private tried = 0;
   private value: string | null = null;
@@ -180,7 +184,7 @@ class CallOrder {
     this.history = history;
   }
 
-  /** The next that was called. False: it gives up. */
+  /** Adds the next operation in call order. Returns false to give up. */
   add(at: number): boolean {
     this.stepsLeft += detours.perOperation;
     if (this.waiting.length === 0 && this.place(at)) return true;
@@ -188,7 +192,9 @@ class CallOrder {
     return this.advance(false);
   }
 
-  /** Goes on until all are placed, or one that is still to be called may be the next. False: it gives up. */
+  /**
+   * Places waiting operations until none is left or a future call might come next. Returns false to give up.
+   */
   advance(isEnd: boolean): boolean {
     const { waiting } = this;
     while (waiting.length > 0) {
@@ -205,7 +211,7 @@ class CallOrder {
     return true;
   }
 
-  /** None of those that it would pass had returned before it was called. */
+  /** Whether no operation that `at` would overtake had returned before `at` was called. */
   private mayBeNext(at: number): boolean {
     const { history, waiting, tried } = this;
     for (let i = 0; i < tried; i++)
@@ -232,21 +238,24 @@ class CallOrder {
     this.tried = place + 1;
     let value: string | null | undefined;
     for (let i = placed.length - 1; i >= 0 && value === undefined; i--, this.stepsLeft--)
-      value = leaves(history[placed[i] as number] as KvOperation);
+      value = valueAfter(history[placed[i] as number] as KvOperation);
     this.value = value ?? null;
     return true;
   }
 }
 
-// --- any history
+// --- the general case
 
-/** A key that nobody compares by mod revision is a register, which is judged faster than any model. */
-const judgeKey: Judge<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
+/** A key without mod revision comparisons is a plain register, which has a faster checker. */
+const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
   const [register] = registersOf(operations)?.values() ?? [];
-  return register === undefined ? null : judgeRegister(register, budget);
+  return register === undefined ? null : checkRegister(register, budget);
 };
 
-/** What one key holds. `modRevision` is 0 for an absent key and `unknownRevision` after a write nobody heard back from. */
+/**
+ * The state of one key. `modRevision` is 0 for an absent key, and `unknownRevision` after a write without a
+ * response.
+ */
 interface KeyState {
   readonly value: string | null;
   readonly modRevision: number;
@@ -256,8 +265,8 @@ const unknownRevision = -1;
 const absent: KeyState = { value: null, modRevision: 0 };
 
 /**
- * One key of etcd's store as a register. Values alone decide; a mod revision is looked at only where a compare names one, and
- * then only if the write that set it said which it got (`tracksRevisions`).
+ * Models one etcd key as a register. The mod revision matters only for comparisons that use it, and only if
+ * `tracksRevisions` is set and the write reported its revision.
  */
 function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
   const written = (value: string, revision: number | undefined): KeyState => ({
@@ -283,7 +292,7 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
         const holds = compare(state, input.expected);
         const succeeded = output?.kind === 'compareAndSwap' ? output.succeeded : null;
         if (holds !== null && succeeded !== null && holds !== succeeded) return impossible;
-        // Not knowing the answer, a swap that changes nothing is the same as none.
+        // With an unknown outcome, a failed swap is equivalent to one that was never applied.
         if (succeeded === null && holds === false) return impossible;
         return (succeeded ?? true) ? written(input.value, output?.revision) : state;
       }
@@ -293,7 +302,7 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
     initial: absent,
     part: ({ key }) => key,
     step,
-    fast: judgeKey,
+    fast: fastCheckKey,
     key: (state) => (state.value === null ? '' : `${state.modRevision}=${state.value}`),
     writes: kvWrites,
     describe: (input, output) =>
@@ -305,7 +314,7 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
   };
 }
 
-/** Whether an operation can change its key: no if its answer says that it did not. */
+/** Whether an operation can change its key. False if its response shows that it did not. */
 export function kvWrites({ kind }: KvInput, output: KvOutput | undefined): boolean {
   if (output?.kind === 'delete') return output.deleted > 0;
   if (output?.kind === 'compareAndSwap') return output.succeeded;
@@ -319,11 +328,14 @@ function compare(
 ): boolean | null {
   if ('value' in expected) return expected.value === state.value;
   if (state.modRevision !== unknownRevision) return expected.modRevision === state.modRevision;
-  // Whatever wrote the value has a positive mod revision.
+  // A key that has a value has a positive mod revision.
   return expected.modRevision === 0 ? false : null;
 }
 
-/** Null: absent; undefined: it names a mod revision. By the field, for `in` costs as much as all else that a get takes. */
+/**
+ * Returns the expected value: null for absent, undefined for a mod revision comparison. Reads the field
+ * directly because `in` is slow on this hot path.
+ */
 function valueExpected(expected: Expected): string | null | undefined {
   return (expected as { readonly value?: string | null }).value;
 }
@@ -333,7 +345,7 @@ function comparesModRevision(operation: KvOperation): boolean {
   return input.kind === 'compareAndSwap' && valueExpected(input.expected) === undefined;
 }
 
-/** The model that suits a history. */
+/** Returns a model that tracks mod revisions only if the history compares them. */
 export function kvModelFor(operations: readonly KvOperation[]): Model<KeyState, KvInput, KvOutput> {
   return kvModel(operations.some(comparesModRevision));
 }
@@ -376,7 +388,10 @@ function describeKvOutput(output: KvOutput): string {
   }
 }
 
-/** Each key as a register, without what says nothing. Null if somebody compares a mod revision, which a register doesn't have. */
+/**
+ * Builds a register per key, omitting failed operations and reads without a response. Returns null if any
+ * operation compares a mod revision.
+ */
 export function registersOf(history: readonly KvOperation[]): Map<string, Register> | null {
   const table = new RegisterTable(history.length, null);
   const numbers = new Map<string, number>();
@@ -417,7 +432,10 @@ function addOperation(table: RegisterTable, key: number, operation: KvOperation)
 
 type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput>;
 
-/** What an answered operation says about the value it found; null if nothing. */
+/**
+ * What a completed operation shows about the prior value: equal or not equal to `value`. Null if it shows
+ * nothing.
+ */
 function found({ input, outcome }: KvOperation): { value: string | null; equal: boolean } | null {
   if (outcome.status !== 'ok') return null;
   const { output } = outcome;
@@ -435,7 +453,7 @@ function valueSet({ input, outcome }: KvOperation): string | null | undefined {
   return input.kind === 'delete' ? null : input.value;
 }
 
-/** Whether an open operation could have written what one of the others found. */
+/** Whether an open operation could have written a value that one of the `held` operations observed. */
 function couldExplain(open: KvOperation, held: readonly KvOperation[]): boolean {
   const value = valueSet(open);
   return (
@@ -447,11 +465,11 @@ function couldExplain(open: KvOperation, held: readonly KvOperation[]): boolean 
   );
 }
 
-/** One sentence for the usual violations of a key; null if it takes more than a sentence. */
+/** Summarizes the common kinds of violation in one line. Returns null for the others. */
 function kvHeadline(context: Context): StructuredMessage | null {
   const seen = found(context.culprit);
   if (seen === null) return null;
-  return seen.equal ? foundWrongly(context, seen.value) : missedWrongly(context, seen.value);
+  return seen.equal ? describeWrongValue(context, seen.value) : describeMissedValue(context, seen.value);
 }
 
 function wrote(value: string | null, key: string): StructuredMessage {
@@ -460,9 +478,9 @@ function wrote(value: string | null, key: string): StructuredMessage {
     : msg('history/wrote-value', 'wrote {value}', { value: quote(value) });
 }
 
-/** The culprit found a value that was not there. */
-function foundWrongly(context: Context, value: string | null): StructuredMessage | null {
-  const { culprit, wording, operations } = context;
+/** Describes a culprit that observed a value the key could not have held. */
+function describeWrongValue(context: Context, value: string | null): StructuredMessage | null {
+  const { culprit, formatter, operations } = context;
   const { key } = culprit.input;
   const writers = operations.filter((operation) => operation !== culprit && valueSet(operation) === value);
   const possible = writers.filter((writer) => !precedes(culprit, writer));
@@ -476,10 +494,10 @@ function foundWrongly(context: Context, value: string | null): StructuredMessage
   const overwrote = (other: KvOperation): boolean =>
     !isOpen(other) &&
     precedes(other, culprit) &&
-    leaves(other) !== undefined &&
-    leaves(other) !== value &&
+    valueAfter(other) !== undefined &&
+    valueAfter(other) !== value &&
     proofs.every((proof) => precedes(proof, other));
-  // One that the lines below the sentence show, too, if there is one.
+  // Prefer a write that also appears in the details.
   const overwritten =
     context.contradiction.filter(overwrote).sort(compareReturns).at(-1) ??
     operations.filter(overwrote).sort(compareReturns).at(-1);
@@ -496,17 +514,17 @@ function foundWrongly(context: Context, value: string | null): StructuredMessage
     'history/stale-read',
     '{operation} began at {callTime}, after {overwritten} had returned at {returnTime}; {reason}',
     {
-      operation: wording.name(culprit),
-      callTime: wording.called(culprit),
-      overwritten: wording.name(overwritten),
-      returnTime: wording.returned(overwritten),
+      operation: formatter.name(culprit),
+      callTime: formatter.called(culprit),
+      overwritten: formatter.name(overwritten),
+      returnTime: formatter.returned(overwritten),
       reason: last,
     },
   );
 }
 
-/** The value after the operation, if its answer tells; undefined otherwise. */
-function leaves(operation: KvOperation): string | null | undefined {
+/** The value after the operation, or undefined if the response does not determine it. */
+function valueAfter(operation: KvOperation): string | null | undefined {
   const set = valueSet(operation);
   if (set !== undefined) return set;
   const seen = found(operation);
@@ -514,11 +532,11 @@ function leaves(operation: KvOperation): string | null | undefined {
 }
 
 function neverWritten(
-  { culprit, wording, refused }: Context,
+  { culprit, formatter, refused }: Context,
   value: string,
   later: readonly KvOperation[],
 ): StructuredMessage {
-  const name = wording.name(culprit);
+  const name = formatter.name(culprit);
   const [first] = later;
   if (first !== undefined) {
     return msg(
@@ -526,9 +544,9 @@ function neverWritten(
       '{operation} had returned at {returnTime}, before {writer} began at {callTime}; nothing else wrote {value}',
       {
         operation: name,
-        returnTime: wording.returned(culprit),
-        writer: wording.name(first),
-        callTime: wording.called(first),
+        returnTime: formatter.returned(culprit),
+        writer: formatter.name(first),
+        callTime: formatter.called(first),
         value: quote(value),
       },
     );
@@ -538,16 +556,19 @@ function neverWritten(
     return msg(
       'history/read-of-failed-write',
       '{operation}, but the only operation to write {value}, {writer}, had been refused without effect',
-      { operation: name, value: quote(value), writer: wording.name(failed) },
+      { operation: name, value: quote(value), writer: formatter.name(failed) },
     );
   }
   return msg('history/unwritten-value', '{operation}, {interval}, found a value that nothing ever wrote', {
     operation: name,
-    interval: wording.span(culprit),
+    interval: formatter.span(culprit),
   });
 }
 
-/** An operation by whose return the writer had certainly taken effect: itself, or one that saw what only it wrote. */
+/**
+ * Returns the earliest operation whose return proves that `writer` took effect: `writer` itself, or a read of
+ * a value that only it wrote.
+ */
 function proofOfEffect(
   { operations, culprit }: Context,
   writer: KvOperation,
@@ -564,9 +585,9 @@ function proofOfEffect(
   return proofs.sort(compareReturns)[0] ?? null;
 }
 
-/** The culprit found another value than the one that was there all the time. */
-function missedWrongly(
-  { culprit, wording, operations }: Context,
+/** Describes a culprit that did not observe the value that the key held throughout. */
+function describeMissedValue(
+  { culprit, formatter, operations }: Context,
   value: string | null,
 ): StructuredMessage | null {
   const { key } = culprit.input;
@@ -576,8 +597,8 @@ function missedWrongly(
   });
   const others = changes.filter((other) => valueSet(other) !== value);
   const name = msg('history/operation-interval', '{operation}, {interval}', {
-    operation: wording.name(culprit),
-    interval: wording.span(culprit),
+    operation: formatter.name(culprit),
+    interval: formatter.span(culprit),
   });
   if (value === null && others.length === 0)
     return msg('history/unwritten-key', '{operation}: but nothing had written {key} before', {
@@ -599,9 +620,9 @@ function missedWrongly(
     {
       operation: name,
       state,
-      writer: wording.name(settled),
-      returnTime: wording.returned(settled),
-      otherReturnTime: wording.returned(culprit),
+      writer: formatter.name(settled),
+      returnTime: formatter.returned(settled),
+      otherReturnTime: formatter.returned(culprit),
     },
   );
 }
@@ -614,38 +635,38 @@ const revisionGuarantee = {
 
 const violationsMax = 3;
 
-interface Answered {
+interface RevisionedResponse {
   readonly operation: KvOperation;
   readonly output: KvOutput;
-  /** Of the response's header. */
+  /** The revision in the response header. */
   readonly revision: number;
 }
 
-/** Checks what answers say about revisions; those without say nothing. Linear in the history. */
+/** Checks the revisions in responses, ignoring responses without one. Runs in linear time. */
 function checkRevisions(
   history: readonly KvOperation[],
   { time = virtualTime, hasVersions = false }: KeyOptions,
-): { readonly looked: number; readonly violations: readonly Violation[] } {
+): { readonly checkedCount: number; readonly violations: readonly Violation[] } {
   const parts = hasVersions ? [...partsOf(history, { part: ({ key }: KvInput) => key }).values()] : [history];
   const checks = parts.map((part) => new RevisionCheck(part, time));
   for (const check of checks) check.run(hasVersions);
   return {
-    looked: checks.reduce((sum, { looked }) => sum + looked, 0),
+    checkedCount: checks.reduce((sum, { checkedCount }) => sum + checkedCount, 0),
     violations: checks.flatMap(({ violations }) => violations).slice(0, violationsMax),
   };
 }
 
 class RevisionCheck {
   readonly violations: Violation[] = [];
-  looked = 0;
+  checkedCount = 0;
   private readonly history: readonly KvOperation[];
-  private readonly wording: Wording<Possible<KeyState>, KvInput, KvOutput>;
+  private readonly formatter: OperationFormatter<Possible<KeyState>, KvInput, KvOutput>;
   private readonly writeAt = new Map<number, KvOperation>();
   private readonly readAt = new Map<number, KvOperation>();
 
   constructor(history: readonly KvOperation[], time: TimeText) {
     this.history = history;
-    this.wording = new Wording(fullModel(kvModelFor([])), time);
+    this.formatter = new OperationFormatter(fullModel(kvModelFor([])), time);
   }
 
   run(areVersions: boolean): void {
@@ -663,16 +684,16 @@ class RevisionCheck {
     for (const event of timelineOf(history, isOpen).events) {
       const operation = history[event < 0 ? ~event : event] as KvOperation;
       if (event >= 0 && valueSet(operation) !== undefined) writes++;
-      const version = event < 0 ? (answerOf(operation)?.revision ?? 0) : 0;
+      const version = event < 0 ? (responseOf(operation)?.revision ?? 0) : 0;
       if (version <= writes) continue;
-      const asked = msg('history/possible-writes', 'only {writes} can have been done by then', {
+      const reason = msg('history/possible-writes', 'only {writes} can have been done by then', {
         writes: counted(writes, 'write'),
       });
       return this.violate(
-        msg('history/version-too-high', '{operation} was told version {version}, but {reason}', {
-          operation: this.wording.name(operation),
+        msg('history/version-too-high', '{operation} returned version {version}, but {reason}', {
+          operation: this.formatter.name(operation),
           version,
-          reason: asked,
+          reason,
         }),
         operation,
         [],
@@ -687,7 +708,7 @@ class RevisionCheck {
       atNs: first.returnNs ?? first.callNs,
       ...summary,
       details: operations.map((operation) =>
-        indented(withSuffix(this.wording.withTimes(operation), answerText(operation))),
+        indented(withSuffix(this.formatter.withTimes(operation), formatRevisions(operation))),
       ),
       operations: operations.map(({ id }) => id),
       evidence: [],
@@ -696,15 +717,15 @@ class RevisionCheck {
 
   private ownRevisions(): void {
     for (const operation of this.history) {
-      const answered = answerOf(operation);
-      if (answered === null || !isWrite(answered)) continue;
-      const { revision } = answered;
+      const response = responseOf(operation);
+      if (response === null || !isWrite(response)) continue;
+      const { revision } = response;
       const other = this.writeAt.get(revision);
       this.writeAt.set(revision, other ?? operation);
       if (other === undefined) continue;
       const both = msg('history/pair', '{first} and {second}', {
-        first: this.wording.name(other),
-        second: this.wording.name(operation),
+        first: this.formatter.name(other),
+        second: this.formatter.name(operation),
       });
       this.violate(
         msg('history/duplicate-revision', '{operations} both got revision {revision}', {
@@ -718,42 +739,42 @@ class RevisionCheck {
   }
 
   private realTime(): void {
-    const { history, wording } = this;
+    const { history, formatter } = this;
     const { events } = timelineOf(history, isOpen);
-    const highestAtCall: (Answered | null)[] = [];
-    let highest: Answered | null = null;
+    const highestAtCall: (RevisionedResponse | null)[] = [];
+    let highest: RevisionedResponse | null = null;
     for (const event of events) {
       if (event >= 0) {
         highestAtCall[event] = highest;
         continue;
       }
-      const answered = answerOf(history[~event] as KvOperation);
-      if (answered === null) continue;
-      this.looked++;
+      const response = responseOf(history[~event] as KvOperation);
+      if (response === null) continue;
+      this.checkedCount++;
       const before = highestAtCall[~event] ?? null;
-      const { operation, revision } = answered;
+      const { operation, revision } = response;
       if (
         before !== null &&
-        (revision < before.revision || (revision === before.revision && isWrite(answered)))
+        (revision < before.revision || (revision === before.revision && isWrite(response)))
       ) {
         this.violate(
           msg(
             'history/revision-regressed',
-            '{operation} was answered at revision {revision} although it began at {callTime}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
+            '{operation} returned revision {revision} although it began at {callTime}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
             {
-              operation: wording.name(operation),
+              operation: formatter.name(operation),
               revision,
-              callTime: wording.called(operation),
-              earlier: wording.name(before.operation),
+              callTime: formatter.called(operation),
+              earlier: formatter.name(before.operation),
               earlierRevision: before.revision,
-              returnTime: wording.returned(before.operation),
+              returnTime: formatter.returned(before.operation),
             },
           ),
           operation,
           [before.operation],
         );
       }
-      if (highest === null || revision > highest.revision) highest = answered;
+      if (highest === null || revision > highest.revision) highest = response;
     }
   }
 
@@ -768,17 +789,17 @@ class RevisionCheck {
       if (revision !== undefined && modRevision > revision) {
         this.violate(
           msg('history/future-mod-revision', '{claim}, but the store was at revision {revision}', {
-            claim: this.says(operation),
+            claim: this.describeClaim(operation),
             revision,
           }),
           operation,
           [],
         );
       } else if (writer !== undefined && (writer.input.key !== input.key || valueSet(writer) !== value)) {
-        const other = this.wording.name(writer);
+        const other = this.formatter.name(writer);
         this.violate(
           msg('history/foreign-mod-revision', '{claim}, but that is the revision of {other}', {
-            claim: this.says(operation),
+            claim: this.describeClaim(operation),
             other,
           }),
           operation,
@@ -791,28 +812,28 @@ class RevisionCheck {
     }
   }
 
-  /** The start of a sentence about a read. */
-  private says(read: KvOperation): StructuredMessage {
+  /** Formats a read's mod revision as the first half of a message. */
+  private describeClaim(read: KvOperation): StructuredMessage {
     const output = read.outcome.status === 'ok' ? read.outcome.output : null;
     const revision = output?.kind === 'get' ? output.modRevision : null;
-    return msg('history/mod-revision-claim', '{read} says that revision {revision} wrote it', {
-      read: this.wording.name(read),
+    return msg('history/mod-revision-claim', '{read} reports that revision {revision} wrote it', {
+      read: this.formatter.name(read),
       revision: revision ?? null,
     });
   }
 
-  /** If only one operation can have written the value and it said its revision, that is the one to read. */
+  /** If only one operation can have written the value, the read must report that operation's revision. */
   private onlyWriter(read: KvOperation, writers: readonly KvOperation[], modRevision: number): void {
     const [writer] = writers;
     if (writer === undefined || writers.length > 1) return;
-    const own = answerOf(writer)?.revision;
+    const own = responseOf(writer)?.revision;
     if (own === undefined || own === modRevision) return;
     const only = msg('history/only-writer', '{writer}, the only one to write it', {
-      writer: this.wording.name(writer),
+      writer: this.formatter.name(writer),
     });
     this.violate(
       msg('history/wrong-mod-revision', '{claim}, but {writer}, got revision {revision}', {
-        claim: this.says(read),
+        claim: this.describeClaim(read),
         writer: only,
         revision: own,
       }),
@@ -821,7 +842,7 @@ class RevisionCheck {
     );
   }
 
-  /** A mod revision names one pair for ever. */
+  /** All reads with the same mod revision must return the same key-value pair. */
   private sameRevision(read: KvOperation, modRevision: number): void {
     const other = this.readAt.get(modRevision);
     if (other === undefined) {
@@ -830,8 +851,8 @@ class RevisionCheck {
     }
     if (showSamePair(other, read)) return;
     const both = msg('history/pair', '{first} and {second}', {
-      first: this.wording.name(other),
-      second: this.wording.name(read),
+      first: this.formatter.name(other),
+      second: this.formatter.name(read),
     });
     this.violate(
       msg(
@@ -851,17 +872,17 @@ function namesRevision({ outcome }: KvOperation): boolean {
   return output.revision !== undefined || (output.kind === 'get' && output.modRevision !== undefined);
 }
 
-function answerOf(operation: KvOperation): Answered | null {
+function responseOf(operation: KvOperation): RevisionedResponse | null {
   const { outcome } = operation;
   if (outcome.status !== 'ok' || outcome.output.revision === undefined) return null;
   return { operation, output: outcome.output, revision: outcome.output.revision };
 }
 
-function isWrite({ operation }: Answered): boolean {
+function isWrite({ operation }: RevisionedResponse): boolean {
   return valueSet(operation) !== undefined;
 }
 
-function answerText({ outcome }: KvOperation): MessageField {
+function formatRevisions({ outcome }: KvOperation): MessageField {
   if (outcome.status !== 'ok') return '';
   const { output } = outcome;
   const header =
@@ -875,20 +896,20 @@ function answerText({ outcome }: KvOperation): MessageField {
   });
 }
 
-/** A name for (key, value) that no other pair has. */
+/** Returns a unique string for (key, value). */
 function pairOf(key: string, value: string): string {
   return `${key.length} ${key}=${value}`;
 }
 
-/** The pair that a read shows, with its version where that is told. */
+/** Whether two reads returned the same key, value and (if both report it) version. */
 function showSamePair(a: KvOperation, b: KvOperation): boolean {
-  const [one, two] = [shownBy(a), shownBy(b)];
+  const [one, two] = [getOutputOf(a), getOutputOf(b)];
   if (one === null || two === null || a.input.key !== b.input.key || one.value !== two.value) return false;
-  // Not every answer tells the version.
+  // Not every response includes the version.
   return one.version === undefined || two.version === undefined || one.version === two.version;
 }
 
-function shownBy({ outcome }: KvOperation): Extract<KvOutput, { readonly kind: 'get' }> | null {
+function getOutputOf({ outcome }: KvOperation): Extract<KvOutput, { readonly kind: 'get' }> | null {
   return outcome.status === 'ok' && outcome.output.kind === 'get' ? outcome.output : null;
 }
 

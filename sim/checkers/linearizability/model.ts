@@ -1,57 +1,69 @@
 /**
- * What is judged: operations with their times, and a model of the object that they were done on. Everybody can write a model:
+ * Sequential models, which specify the object that a history is checked against. For example:
  *
  *     const counter: Model<number, 'add' | 'read', number> = {
  *       initial: 0,
- *       step: (count, input, output) => (input === 'add' ? count + 1 : output === count ? count : impossible),
+ *       step: (n, input, output) => (input === 'add' ? n + 1 : output === n ? n : impossible),
  *     };
  *
- * A history is linearizable if each operation can be given one moment between its call and its return, such that the object, asked in the
- * order of these moments, gives every answer (Herlihy and Wing 1990). Objects can be judged one by one: a history is linearizable if
- * each object's part is.
+ * A history is linearizable if each operation can be assigned an instant between its call and its return,
+ * such that running the operations in that order produces every response (Herlihy and Wing 1990).
+ * Linearizability is local, so each object can be checked separately.
  *
  *     client 1   put(x, 1) |------|
- *     client 2                      get(x) = absent |---|      <- has no moment: the put had returned before it was called
+ *     client 2                      get(x) = absent |---|      <- violation: the put had already returned
  *
- * An operation without an answer is open: it may have taken effect at any time after its call, or never.
+ * An operation without a response is open: it may take effect at any time after its call, or never.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Operation } from '../history/operation.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { groupedCount, joined } from '../history/messages.ts';
 
-/** A sequential object: what its operations do and answer when they come one after the other. Purely functional. */
+/** The sequential specification of an object. All functions must be pure. */
 export interface Model<State, Input, Output> {
   readonly initial: State;
   /**
-   * The state after the operation if `output` is what the object answers in `state`, else `impossible`; `anyOf(states)` where the object
-   * may choose. `output` undefined: nobody heard the answer. Then the state after the operation's effect, `impossible` if it has none.
+   * Returns the state after the operation, or `impossible` if the object cannot return `output` in `state`. A
+   * nondeterministic object returns `anyOf(states)`. If `output` is undefined, no response arrived: return
+   * the state after the operation's effect, or `impossible` if it has none.
    */
   readonly step: (
     state: State,
     input: Input,
     output: Output | undefined,
   ) => State | AnyOf<State> | typeof impossible;
-  /** The operation and its answer as a person reads them: `get(x) = "4"`. Without it: the data. */
+  /** Formats an operation and its response: `get(x) = "4"`. Default: the raw data. */
   readonly describe?: (input: Input, output: Output | undefined) => string;
-  /** A clause: `the value is "4"`, `the key is absent`. */
+  /** Describes a state as a clause: `the value is "4"`, `the key is absent`. */
   readonly describeState?: (state: State) => MessageField;
-  /** Which of several objects of this kind an operation is done on: each is judged by itself. */
+  /** Names the object that an operation acts on. Each object is checked separately. */
   readonly part?: (input: Input) => string;
-  /** Whether an operation can change the state, as far as its answer tells. One that can't and has no answer says nothing. */
+  /**
+   * Whether an operation can change the state, given its response. A read without a response is ignored.
+   * Default: true.
+   */
   readonly writes?: (input: Input, output: Output | undefined) => boolean;
-  /** Equal for equal states, and different for different ones unless there is `equal`. Without it: by the data. */
+  /**
+   * Identifies a state. Different states need different keys unless `equal` is set. Default: the state
+   * serialized.
+   */
   readonly key?: (state: State) => string | number;
-  /** For large states, whose whole text would cost too much: then the key is but a hash, and states that share one are compared. */
+  /**
+   * Compares states that have the same `key`. Set this for large states, so that `key` can be a cheap hash.
+   */
   readonly equal?: (a: State, b: State) => boolean;
-  /** A faster way than the search, for histories that it fits; null for others. */
-  readonly fast?: Judge<Input, Output, SearchResult | null>;
+  /** An optional fast path. Returns null for histories that need the general search. */
+  readonly fast?: PartitionChecker<Input, Output, SearchResult | null>;
 }
 
-/** Known by its name: a person's file may bring its own copy of this one. */
+/**
+ * Returned by `step` to reject an operation. A registered symbol, because a user's model may load a second
+ * copy of this module.
+ */
 export const impossible: unique symbol = Symbol.for('detcd: impossible');
 
-/** States of which the object may be in any. */
+/** Marks an `AnyOf`, a set of states that a nondeterministic object may be in. */
 const anyOfMark = Symbol.for('detcd: any of');
 
 export class AnyOf<State> {
@@ -72,24 +84,27 @@ export function anyOf<State>(states: readonly State[]): AnyOf<State> {
 }
 
 /**
- * What a search may cost. It has no clock: it counts steps, and the configurations that it keeps in mind. Who has a clock says when it is
- * enough. What runs out ends in "unknown", which is no pass.
+ * Limits a search by steps and by stored configurations. The search has no clock, so use `isOver` for a time
+ * limit. If the budget runs out, the verdict is "unknown", which is not a pass.
  */
 export interface Budget {
-  /** For all parts of a history together: each gets its share, and what others leave of theirs. */
+  /** The total for all partitions of a history. Steps that one partition does not use go to the others. */
   readonly stepsMax: number;
-  /** Configurations kept at one time: some 100 bytes each, more where many clients are at work. */
+  /**
+   * The maximum number of stored configurations. Each takes about 100 bytes, or more with many concurrent
+   * clients.
+   */
   readonly entriesMax?: number;
-  /** Asked every few thousand steps. */
+  /** Polled every few thousand steps. Return true to stop the search. */
   readonly isOver?: () => boolean;
 }
 
-const stepsBetweenLooks = 4096;
+const stepsBetweenPolls = 4096;
 
-/** Whether a search has spent its budget. */
+/** Tracks whether a search has spent its budget. */
 export class Meter {
   private readonly budget: Budget;
-  private nextLook = stepsBetweenLooks;
+  private nextPoll = stepsBetweenPolls;
 
   constructor(budget: Budget) {
     this.budget = budget;
@@ -98,14 +113,14 @@ export class Meter {
   isSpent(steps: number, entries: number): boolean {
     const { stepsMax, entriesMax, isOver } = this.budget;
     if (steps > stepsMax || (entriesMax !== undefined && entries > entriesMax)) return true;
-    if (isOver === undefined || steps < this.nextLook) return false;
-    this.nextLook = steps + stepsBetweenLooks;
+    if (isOver === undefined || steps < this.nextPoll) return false;
+    this.nextPoll = steps + stepsBetweenPolls;
     return isOver();
   }
 }
 
-/** Why there is no verdict. */
-export function spentText({ stepsMax, isOver }: Budget): StructuredMessage {
+/** Describes which limit left the search undecided. */
+export function describeSpentBudget({ stepsMax, isOver }: Budget): StructuredMessage {
   return isOver?.() === true
     ? msg('history/time-limit', 'undecided in the time given')
     : msg('history/step-limit', 'undecided within {stepsMax} steps', { stepsMax: groupedCount(stepsMax) });
@@ -115,27 +130,27 @@ export type SearchVerdict = 'linearizable' | 'violation' | 'unknown';
 
 export interface SearchResult {
   readonly verdict: SearchVerdict;
-  /** Positions of the operations in an order that explains every answer; empty unless linearizable. */
+  /** Operation indexes in a valid linearization. Empty unless the verdict is "linearizable". */
   readonly order: readonly number[];
   readonly steps: number;
 }
 
-/** Decides whether some operations have an order that explains them. */
-export type Judge<Input, Output, Result = SearchResult> = (
+/** Decides whether some operations are linearizable. */
+export type PartitionChecker<Input, Output, Result = SearchResult> = (
   operations: readonly Operation<Input, Output>[],
   budget: Budget,
 ) => Result;
 
-/** What can be judged on its own: a history is linearizable if each object's part is (locality; Herlihy and Wing 1990). */
+/** The operations on one object, which can be checked independently (locality; Herlihy and Wing 1990). */
 export interface Partition<State, Input, Output> {
   readonly key: string;
-  /** Those that say something, in the order of the history. */
+  /** The operations that constrain the order, in history order. */
   readonly operations: readonly Operation<Input, Output>[];
   readonly model: FullModel<State, Input, Output>;
-  readonly judge: Judge<Input, Output>;
+  readonly checker: PartitionChecker<Input, Output>;
 }
 
-/** A model with all that it may leave out, whose state is one or any of several. */
+/** A deterministic model with all defaults filled in. */
 export interface FullModel<State, Input, Output> {
   readonly initial: State;
   readonly step: (state: State, input: Input, output: Output | undefined) => State | typeof impossible;
@@ -149,8 +164,8 @@ export interface FullModel<State, Input, Output> {
 export type Possible<State> = State | AnyOf<State>;
 
 /**
- * An object that may choose is in all the states that it may have chosen, until an answer rules some of them out: so the searches need to know
- * of one state only.
+ * Fills in a model's defaults and makes it deterministic. The state of a nondeterministic object becomes the
+ * set of all states consistent with the responses so far.
  */
 export function fullModel<State, Input, Output>(
   model: Model<State, Input, Output>,
@@ -213,7 +228,10 @@ function describeData(input: unknown, output: unknown): string {
   return output === undefined ? dataText(input) : `${dataText(input)} = ${dataText(output)}`;
 }
 
-/** Data as text: equal for equal data, different for different. Maps, sets and objects go by what they hold, not by its order. */
+/**
+ * Serializes data canonically: the result is equal only for equal data. The order of map, set and object
+ * entries is ignored.
+ */
 export function dataText(data: unknown): string {
   if (typeof data === 'string') return JSON.stringify(data);
   if (typeof data === 'bigint') return `${data}n`;
@@ -227,7 +245,10 @@ export function dataText(data: unknown): string {
     .join(', ')}}`;
 }
 
-/** The parts of a history that are judged on their own, in order of first use. What never had an effect, and reads without an answer, say nothing. */
+/**
+ * Splits a history into partitions, in order of first use. Drops failed operations and reads without a
+ * response.
+ */
 export function partsOf<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   { part = () => '', writes = () => true }: Pick<Model<State, Input, Output>, 'part' | 'writes'>,
@@ -244,7 +265,7 @@ export function partsOf<State, Input, Output>(
   return parts;
 }
 
-/** Takes effect at any time after its call, or never. An answer without a time of return rules nothing out in time. */
+/** Whether an operation may take effect at any time after its call, or never. */
 export function isOpen<Input, Output>({ outcome }: Operation<Input, Output>): boolean {
   return outcome.status !== 'ok';
 }

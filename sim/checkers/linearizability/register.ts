@@ -1,21 +1,21 @@
 /**
- * The history of a register as columns of numbers; what can be known of it before the search (the plan); and the proof after it (the
- * witness).
+ * A register's history in columnar form, the plan computed before the search, and the witness built after it.
  *
- * The plan says when a value stops mattering: after the last operation that names it nobody can tell it from any other. The witness turns
- * what the search found into a full order of the operations, and `refute` checks that order from scratch, so that a mistake of the search
- * can't pass as a proof.
+ * The plan records when each value stops mattering: after the last operation that mentions a value, it is
+ * indistinguishable from any other. The witness expands the search result into a full linearization. `refute`
+ * verifies that order independently, so that a bug in the search cannot produce a false pass.
  */
 import { assert } from '../../../core/base/assert.ts';
 import { type Operation, type Timeline, Times } from '../history/operation.ts';
 
 /**
- * Operations on one register (a cell that holds one value) in columns of numbers. Values are numbered: 0 is the initial
- * value; equal values have equal numbers. Every operation has the form "if the value is (not) this, set it to that":
+ * Operations on one register (a cell that holds one value) in columns of numbers. Values are numbered: 0 is
+ * the initial value; equal values have equal numbers. Every operation has the form "if the value is (not)
+ * this, set it to that":
  *
  * | operation                 | condition     | set   |
  * |---------------------------|---------------|-------|
- * | read that answered v      | equal v       |       |
+ * | read that returned v      | equal v       |       |
  * | write v                   | any           | v     |
  * | swap e -> n, succeeded    | equal e       | n     |
  * | swap e -> n, failed       | not equal e   |       |
@@ -40,11 +40,11 @@ export const noValue = -1;
 export interface Register {
   readonly operations: RegisterOperations;
   readonly timeline: Timeline;
-  /** Of its operations. */
+  /** The operation ids. */
   readonly ids: Float64Array;
 }
 
-/** Numbers of a register's values. Most operations name the one that was named last. */
+/** Interns a register's values as numbers. Caches the last value, which most operations repeat. */
 interface Values {
   readonly numbers: Map<string | null, number>;
   last: string | null;
@@ -52,8 +52,8 @@ interface Values {
 }
 
 /**
- * The histories of several registers, filled in one pass over all operations. A history is mostly larger than the processor's cache: to go through it
- * register by register takes longer than to judge it.
+ * Builds the columns of several registers in one pass. A history usually exceeds the CPU cache, so one pass
+ * per register would take longer than the check itself.
  */
 export class RegisterTable {
   private readonly initial: string | null;
@@ -64,7 +64,7 @@ export class RegisterTable {
   private readonly open: Uint8Array;
   private readonly ids: Float64Array;
   private readonly times: Times;
-  /** Of each register. */
+  /** Indexed by register. */
   private readonly values: Values[] = [];
   private readonly counts: number[] = [];
   private count = 0;
@@ -80,7 +80,7 @@ export class RegisterTable {
     this.times = new Times(capacity);
   }
 
-  /** Another register: its number. */
+  /** Adds a register and returns its number. */
   register(): number {
     this.counts.push(0);
     const { initial } = this;
@@ -110,7 +110,7 @@ export class RegisterTable {
     this.counts[register] = (this.counts[register] as number) + 1;
     this.condition[at] = condition;
     this.conditionValue[at] = conditionValue;
-    // Setting the value that the condition demands changes nothing: an observation.
+    // An operation that sets the value it requires changes nothing, so treat it as a read.
     this.set[at] = condition === Condition.equal && set === conditionValue ? noValue : set;
     this.open[at] = isOpen ? 1 : 0;
     this.ids[at] = operation.id;
@@ -178,42 +178,47 @@ function emptyRegister(count: number, valueCount: number): Register {
   };
 }
 
-/** A value that no operation to come can tell from others like it. */
+/** Represents any value that no future operation mentions. */
 export const anyOther = -1;
 
-/** Open operations that can stand in for each other: same condition, same value set. */
+/** Interchangeable open operations: they have the same condition and write the same value. */
 export interface OpenClass {
   readonly condition: number;
   readonly conditionValue: number;
-  /** `anyOther` once nobody to come asks for the value. */
+  /** The value written, or `anyOther` once no future operation mentions it. */
   readonly set: number;
   readonly birth: number;
-  /** After this rank nobody can tell whether one of them took effect. */
+  /** After this rank, no operation can observe whether a member of the class took effect. */
   readonly death: number;
-  /** Where those left over go at `death`: the class that sets `anyOther`. -1 for none. */
+  /** The class that inherits the unused members at `death`. It writes `anyOther`. -1 for none. */
   heir: number;
   /** Index of the counter in a configuration. */
   column: number;
 }
 
-/** What can be known of a register's history before the search. Ranks are those of the timeline. */
+/**
+ * Facts about a register's history that are computed before the search. Ranks are positions in the timeline.
+ */
 export interface RegisterPlan {
   /** Bit of each closed operation while it is pending. */
   readonly slot: Int32Array;
   readonly slotCount: number;
-  /** Equal for operations that do the same. */
+  /** Equal for operations with the same condition and effect. */
   readonly kindOf: Int32Array;
-  /** Of each write the last call, before its return, of somebody who must see its value; -1 for none. */
+  /** For each write, the rank of the last call before its return that must observe its value. -1 for none. */
   readonly wantedUntil: Int32Array;
   /** Last rank at which an operation that names the value is pending; -1 if none ever does. */
   readonly lastNamed: Int32Array;
-  /** The same for operations that ask for the value to be another one, over all values. */
+  /** The last rank at which any "not equal" operation is pending. */
   readonly lastNotEqual: number;
   readonly classes: readonly OpenClass[];
   /** Class of each open operation, -1 if it can't matter. */
   readonly classOf: Int32Array;
   readonly columns: number;
-  /** Classes in order of death; values in order of `lastNamed`; those that no operation names are left out. */
+  /**
+   * Classes sorted by `death`, and values sorted by `lastNamed`. Values that no operation mentions are
+   * omitted.
+   */
   readonly classesByDeath: readonly number[];
   readonly valuesByLastNamed: readonly number[];
 }
@@ -289,7 +294,7 @@ function lastNamedRanks(
     if (rank > (lastNamed[value] as number)) lastNamed[value] = rank;
     if (condition[i] === Condition.notEqual && rank > lastNotEqual) lastNotEqual = rank;
   }
-  // An open swap asks for its expected value as long as somebody may ask for what it sets.
+  // An open swap's expected value matters for as long as the value it writes matters.
   for (let changed = true; changed;) {
     changed = false;
     for (const i of openSwaps) {
@@ -345,7 +350,9 @@ function classify(
   return { classes, classOf };
 }
 
-/** Gives classes that live at different times the same column. Classes come in order of birth. */
+/**
+ * Assigns columns by interval colouring: classes with disjoint lifetimes share one. Returns the column count.
+ */
 function colour(classes: readonly OpenClass[]): number {
   const deathOfColumn: number[] = [];
   for (const each of [...classes].sort((a, b) => a.birth - b.birth)) {
@@ -372,26 +379,27 @@ function assignSlots(
   return { slot, slotCount };
 }
 
-/** One change of the register: a closed operation's position, or the complement of an open operation's class. */
+/**
+ * One change of the register: a closed operation's position, or the complement of an open operation's class.
+ */
 export interface Change {
   readonly change: number;
-  /** Of the return at which it was applied. */
+  /** The rank of the return at which the change was applied. */
   readonly rank: number;
 }
 
 /**
- * The full order that a search's path of changes stands for: observers go where the value first fits them, writes that the
- * path doesn't mention go unseen right before a change. The order is then checked from scratch, so that a mistake of the
- * search can't pass as a proof.
+ * Expands a search's path of changes into a full linearization, and verifies it. Each read goes where the
+ * value first matches. Writes that are not on the path go, unobserved, right before another change.
  */
 export function orderOf(register: Register, plan: RegisterPlan, path: readonly Change[]): number[] {
   return proven(register, new Witness(register, plan, path).build());
 }
 
-/** The order, looked through from scratch. */
+/** Returns `order` after asserting that it is a valid linearization. */
 export function proven(register: Register, order: number[]): number[] {
   const wrong = refute(register, order);
-  assert(wrong === null, `the search found an order that is none: ${wrong}`);
+  assert(wrong === null, `the search produced an invalid linearization: ${wrong}`);
   return order;
 }
 
@@ -466,7 +474,7 @@ class Witness {
     this.placed[operation] = 1;
   }
 
-  /** The first called of those in the class that are left. */
+  /** Returns the earliest-called unplaced operation of a class. */
   private openOperationOf(wanted: OpenClass, rank: number): number {
     const { condition, conditionValue, set } = this.operations;
     const fits = (operation: number): boolean => {
@@ -487,7 +495,9 @@ class Witness {
   }
 }
 
-/** Why an order doesn't explain a register's history, or null if it does: O(n), and independent of any search. */
+/**
+ * Why an order doesn't explain a register's history, or null if it does: O(n), and independent of any search.
+ */
 export function refute({ operations, timeline }: Register, order: readonly number[]): string | null {
   const { count, condition, conditionValue, set, open } = operations;
   const { callRank, returnRank } = timeline;

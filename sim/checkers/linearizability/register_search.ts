@@ -1,21 +1,23 @@
 /**
- * Judges the history of one register, a cell that is read, written and swapped: `searchRegister`.
+ * A linearizability search specialized for one register (read, write, compare-and-swap). The entry point is
+ * `searchRegister`.
  *
- * Needed because single keys are what most clients use, and because chaos leaves many writes without an answer. Any of these may have taken
- * effect at any later time or never, and the search for any model (wing_gong_lowe.ts) tries subset after subset of them: a violation among
- * 12 open writes took it 450,000 steps, one among 16 it did not find in 5 million, and a run so judged is `unknown`. Here open writes that
- * set the same value count as one kind, and what no later read can tell apart is one configuration. The tests hold both engines to the same
- * verdict.
+ * Faults leave many writes without a response. Each such open write may take effect at any later time or
+ * never, and the generic search (wing_gong_lowe.ts) tries their subsets. It needed 450,000 steps for a
+ * violation among 12 open writes, and did not find one among 16 in 5 million. This search groups open writes
+ * of the same value into a class, and merges configurations that no later read can distinguish. The tests
+ * check that both searches agree.
  *
- * It goes through calls and returns once and keeps every configuration that the register can be in: its value, which pending operations are
- * done, how many open ones were spent. An operation is placed as late as possible, when it returns (just-in-time linearization: Lowe 2017,
- * section 5, done breadth first).
+ * The search sweeps over calls and returns once and keeps every possible configuration: the register's value,
+ * which pending operations have taken effect, and how many open operations were used. Each operation is
+ * placed as late as possible, at its return (just-in-time linearization, Lowe 2017, section 5, done breadth
+ * first).
  *
- *     client 1   write 1 |------------|            after the read returned: {value 1, write done}
- *     client 2        read 1 |---|                 when write 1 returns it is done already: nothing is left to try
+ *     client 1   write 1 |------------|            after the read returns: {value 1, write done}
+ *     client 2        read 1 |---|                 when the write returns it is already done
  */
 import type { Timeline } from '../history/operation.ts';
-import { judgeUniqueWrites } from './unique_writes.ts';
+import { checkUniqueWrites } from './unique_writes.ts';
 import { type Budget, Meter, type SearchResult } from './model.ts';
 import {
   anyOther,
@@ -30,21 +32,24 @@ import {
   type RegisterPlan,
 } from './register.ts';
 
-/** Without a search where each value was written once. */
-export function judgeRegister(register: Register, budget: Budget): SearchResult {
-  return judgeUniqueWrites(register) ?? searchRegister(register, budget);
+/** Checks one register. Skips the search if each value was written only once. */
+export function checkRegister(register: Register, budget: Budget): SearchResult {
+  return checkUniqueWrites(register) ?? searchRegister(register, budget);
 }
 
 /**
- * Exact. First few configurations are kept, then ever more: where these lead to an order it is found at once, also with 50 clients whose values come
- * again. What keeps the sets small beside that:
+ * An exact beam search. It starts with a narrow beam and widens it until the verdict is certain. A narrow
+ * beam usually finds an order, even with 50 clients and repeated values. These rules keep the configuration
+ * sets small:
  *
- * - Observers are done as soon as the value fits: waiting gains nothing.
- * - A write makes all other pending writes optional, for they may have come right before it, seen by nobody.
- * - A write is applied only when it returns or when a pending operation asks for its effect: until then waiting is as good.
- * - Of pending operations that do the same the one that returns first is applied: the others can still wait.
- * - A configuration that another one covers is dropped; values that nobody will ask for are one value.
- * - A configuration that lost a value which somebody has to see before anybody can write it again is dead.
+ * - A read is marked done as soon as the value matches.
+ * - A write makes all other pending writes optional, because they may have happened, unobserved, just before
+ *   it.
+ * - A write is applied only when it returns or when a pending operation needs its effect.
+ * - Among identical pending operations, the first to return is applied first.
+ * - A configuration that another one dominates is dropped. Values that no later operation mentions are
+ *   merged.
+ * - A configuration is dropped if it lost a value that must be read before it can be written again.
  */
 export function searchRegister(register: Register, budget: Budget): SearchResult {
   const plan = planRegister(register);
@@ -54,49 +59,62 @@ export function searchRegister(register: Register, budget: Budget): SearchResult
     const left = { ...budget, stepsMax: budget.stepsMax - steps };
     const found = width === 1 ? search.runWithRetreats(left) : search.run(left);
     steps += found.steps;
-    // What was left out might have led to an order.
-    if (found.verdict !== 'violation' || !search.isCut) return { ...found, steps };
-    const { rank } = search.moment;
+    // A violation is only certain if the beam pruned nothing.
+    if (found.verdict !== 'violation' || !search.isPruned) return { ...found, steps };
+    const { rank } = search.position;
     const from = Math.max(0, rank - windowPerPending * plan.slotCount);
     const window = new RegisterSearch(register, plan, windowWidth);
-    const looked = window.run({ ...budget, stepsMax: budget.stepsMax - steps }, from, rank);
-    steps += looked.steps;
-    if (looked.verdict === 'violation' && !window.isCut) return { ...looked, steps };
+    const windowResult = window.run({ ...budget, stepsMax: budget.stepsMax - steps }, from, rank);
+    steps += windowResult.steps;
+    if (windowResult.verdict === 'violation' && !window.isPruned) return { ...windowResult, steps };
   }
 }
 
 /**
- * Where few configurations end, the reason may lie close by: then no configuration at all gets from a little earlier to there, whatever came
- * before. Events for each operation that may be pending, and configurations.
+ * When a narrow beam dies, the cause is often local. A second search starts shortly before that point from
+ * every possible value. If it also dies, the violation is certain. These constants set its length (events per
+ * pending operation) and its beam width.
  */
 const windowPerPending = 4;
 const windowWidth = 2048;
 
-/** Configurations that are kept from one return to the next. An order is mostly found by keeping one; that there is none takes all. */
+/**
+ * The beam width of the second attempt, and the factor by which it then grows. A width of 1 usually finds an
+ * order, but proving that none exists needs all configurations.
+ */
 const secondWidth = 8;
 const widening = 4;
 
-/** Events from one place that the first search can go back to, to the next; and how often it goes back from one dead end, each time twice as far. */
+/**
+ * The first attempt saves a checkpoint every `stageRanks` events. At a dead end it backtracks up to
+ * `retreatsMax` times, twice as far each time.
+ */
 const stageRanks = 32;
 const retreatsMax = 4;
 
-/** All that a search knows before an event. */
+/** A checkpoint of the search state before an event. */
 interface Stage {
   readonly rank: number;
   readonly rows: Int32Array;
   readonly pending: readonly number[];
-  /** Classes, and how many were called of each. */
+  /** Each open class, with the number of its operations called so far. */
   readonly open: readonly (readonly [number, number])[];
   readonly nextClassDeath: number;
   readonly nextValueEnd: number;
-  readonly isCut: boolean;
+  readonly isPruned: boolean;
 }
 
-/** Rows that one return may add for each that is kept, before the rest is left out: in the first search, and in the others. */
+/**
+ * How many rows one return may generate per kept row before the rest is pruned: in the first attempt, and in
+ * later ones.
+ */
 const firstGrowthMax = 2;
 const growthMax = 16;
 
-/** A write without an answer serves at any later time: to spend one costs as much as so many reads bring. */
+/**
+ * The score penalty for using up an open write, measured in satisfied reads. It is high because an open write
+ * stays usable indefinitely.
+ */
 const openCost = 8;
 
 class RegisterSearch {
@@ -104,7 +122,7 @@ class RegisterSearch {
   private readonly operations: RegisterOperations;
   private readonly timeline: Timeline;
   private readonly plan: RegisterPlan;
-  readonly moment: Moment;
+  readonly position: SearchPosition;
   private readonly log = new ChangeLog();
   private current: Configurations;
   private spare: Configurations;
@@ -114,12 +132,12 @@ class RegisterSearch {
   private nextValueEnd = 0;
   private derived = 0;
   private expansions = 0;
-  /** By kind of operation, the last expansion in which one of it was tried. */
+  /** For each kind of operation, the last expansion that tried one. */
   private readonly triedAt: Int32Array;
   private width: number;
   private growthMax = growthMax;
-  /** Configurations were left out. */
-  isCut = false;
+  /** True if the beam dropped any configuration. */
+  isPruned = false;
 
   constructor(register: Register, plan: RegisterPlan, width: number) {
     const { operations, timeline } = register;
@@ -128,20 +146,23 @@ class RegisterSearch {
     this.operations = operations;
     this.timeline = timeline;
     this.plan = plan;
-    this.moment = new Moment(register, plan);
+    this.position = new SearchPosition(register, plan);
     const make = (): Configurations =>
-      new Configurations(wordsOf(this.plan), this.plan.columns, operations.valueCount);
+      new Configurations(bitSetWordCount(this.plan), this.plan.columns, operations.valueCount);
     [this.current, this.spare, this.closure] = [make(), make(), make()];
     this.scratch = new Int32Array(this.closure.stride);
     this.triedAt = new Int32Array(operations.count);
   }
 
-  /** `from`: begins there, with whatever may be by then. `until`: what gets there says nothing more. */
+  /**
+   * Runs the search. With `from`, starts at that rank from every possible value. Returns "unknown" on
+   * reaching rank `until`.
+   */
   run(budget: Budget, from = 0, until = never): SearchResult {
     const meter = new Meter(budget);
     if (from === 0) this.begin([0]);
     for (let rank = 0; rank < this.timeline.ranks; rank++) {
-      this.moment.rank = rank;
+      this.position.rank = rank;
       if (rank === from && from > 0)
         this.begin(Array.from({ length: this.operations.valueCount + 1 }, (_, at) => at - 1));
       if (!this.onEvent(meter)) return this.result('unknown');
@@ -151,21 +172,24 @@ class RegisterSearch {
     return this.result('linearizable');
   }
 
-  /** The same from the beginning. What a dead end lacks was mostly left out just before it: that stretch is gone through again with more. */
+  /**
+   * Like `run`, but at a dead end it backtracks a short way and retries with a wider beam. The missing
+   * configuration was usually pruned recently.
+   */
   runWithRetreats(budget: Budget): SearchResult {
     const meter = new Meter(budget);
-    const { moment, width } = this;
+    const { position, width } = this;
     const stages: Stage[] = [];
     let [deadEnd, retreats] = [-1, 0];
     this.growthMax = firstGrowthMax;
     this.begin([0]);
-    for (; moment.rank < this.timeline.ranks; moment.rank++) {
-      if (moment.rank % stageRanks === 0) stages.push(this.stage());
-      if (retreats > 0 && moment.rank > deadEnd + stageRanks) [this.width, retreats] = [width, 0];
+    for (; position.rank < this.timeline.ranks; position.rank++) {
+      if (position.rank % stageRanks === 0) stages.push(this.stage());
+      if (retreats > 0 && position.rank > deadEnd + stageRanks) [this.width, retreats] = [width, 0];
       if (!this.onEvent(meter)) return this.result('unknown');
       if (this.current.count > 0) continue;
-      if (!this.isCut || retreats === retreatsMax) return this.result('violation');
-      deadEnd = Math.max(deadEnd, moment.rank);
+      if (!this.isPruned || retreats === retreatsMax) return this.result('violation');
+      deadEnd = Math.max(deadEnd, position.rank);
       this.width *= widening;
       this.goBackTo(stages.splice(-(2 << retreats++))[0] as Stage);
     }
@@ -178,24 +202,24 @@ class RegisterSearch {
   }
 
   private stage(): Stage {
-    const { current, moment, nextClassDeath, nextValueEnd, isCut } = this;
+    const { current, position, nextClassDeath, nextValueEnd, isPruned } = this;
     return {
-      rank: moment.rank,
+      rank: position.rank,
       rows: current.rows.slice(0, current.count * current.stride),
-      pending: [...moment.pending],
-      open: moment.openClasses.map((number) => [number, moment.openCalled[number] as number]),
+      pending: [...position.pending],
+      open: position.openClasses.map((number) => [number, position.openCalled[number] as number]),
       nextClassDeath,
       nextValueEnd,
-      isCut,
+      isPruned,
     };
   }
 
-  /** The stage's event is the next. */
+  /** Restores a checkpoint, so that its event is processed next. */
   private goBackTo(stage: Stage): void {
     const { current } = this;
     const { rows } = stage;
-    this.moment.goBackTo(stage);
-    this.isCut = stage.isCut;
+    this.position.goBackTo(stage);
+    this.isPruned = stage.isPruned;
     [this.nextClassDeath, this.nextValueEnd] = [stage.nextClassDeath, stage.nextValueEnd];
     for (let base = 0; base < rows.length; base += current.stride)
       if (rows[base + valueAt] !== removed) current.insert(rows, base);
@@ -203,27 +227,30 @@ class RegisterSearch {
 
   /** False if the budget ran out. */
   private onEvent(meter: Meter): boolean {
-    const event = this.timeline.events[this.moment.rank] as number;
+    const event = this.timeline.events[this.position.rank] as number;
     if (event < 0) return this.onReturn(~event, meter);
     this.onCall(event);
     return true;
   }
 
-  /** The register holds one of these. What is pending needs no more to be done, and still can be: nothing that may have been is better off. */
+  /**
+   * Starts with one configuration per value. Pending operations are marked done but remain usable, so these
+   * configurations dominate all that are really reachable.
+   */
   private begin(values: readonly number[]): void {
-    const { scratch, moment } = this;
+    const { scratch, position } = this;
     scratch.fill(0);
     scratch[nodeAt] = -1;
-    for (const operation of moment.pending) moment.setDone(scratch, 0, operation);
+    for (const operation of position.pending) position.setDone(scratch, 0, operation);
     for (const value of values) {
-      scratch[valueAt] = moment.alive(value);
+      scratch[valueAt] = position.alive(value);
       this.current.insert(scratch, 0);
     }
   }
 
   private steps(): number {
     const comparisons = this.current.comparisons + this.spare.comparisons + this.closure.comparisons;
-    return this.moment.rank + this.derived + comparisons;
+    return this.position.rank + this.derived + comparisons;
   }
 
   private pathOfFirst(): Change[] {
@@ -235,20 +262,23 @@ class RegisterSearch {
   }
 
   private onCall(operation: number): void {
-    const { moment, operations } = this;
+    const { position, operations } = this;
     if (operations.open[operation] === 1) {
-      moment.callOpen(operation);
+      position.callOpen(operation);
       return;
     }
-    moment.call(operation);
+    position.call(operation);
     if (operations.set[operation] !== noValue) return;
     const { rows, stride, count } = this.current;
     for (let base = 0; base < count * stride; base += stride) {
-      if (moment.holds(operation, rows[base + valueAt] as number)) moment.setDone(rows, base, operation);
+      if (position.holds(operation, rows[base + valueAt] as number)) position.setDone(rows, base, operation);
     }
   }
 
-  /** Leaves in `current` the configurations in which the operation is done. False if the budget ran out. */
+  /**
+   * Keeps in `current` only the configurations in which the operation is done. Returns false if the budget
+   * ran out.
+   */
   private onReturn(operation: number, meter: Meter): boolean {
     const { current } = this;
     let settled = true;
@@ -264,13 +294,13 @@ class RegisterSearch {
     return true;
   }
 
-  /** Keeps the most promising. */
+  /** Prunes the beam to the best-scoring configurations. */
   private narrow(): void {
     const { current, spare, width } = this;
     const rows: number[] = [];
     for (let row = 0; row < current.count; row++) if (!current.isRemoved(row)) rows.push(row);
     if (rows.length <= width) return;
-    this.isCut = true;
+    this.isPruned = true;
     const scores = new Map(rows.map((row) => [row, this.scoreOf(row)]));
     rows.sort((a, b) => (scores.get(b) as number) - (scores.get(a) as number) || a - b);
     spare.clear();
@@ -278,32 +308,38 @@ class RegisterSearch {
     [this.current, this.spare] = [spare, current];
   }
 
-  /** It is good to have seen much, and bad to have spent a write that others will want: found by trying, with 10 to 50 clients and 2 to 100 values. */
+  /**
+   * Rewards satisfied reads and penalizes used writes that later operations need. The weights were tuned with
+   * 10 to 50 clients and 2 to 100 values.
+   */
   private scoreOf(row: number): number {
-    const { moment, operations, plan, current } = this;
+    const { position, operations, plan, current } = this;
     const base = row * current.stride;
     let score = 0;
-    for (const operation of moment.pending) {
+    for (const operation of position.pending) {
       if (operations.set[operation] === noValue) {
-        if (moment.isDone(current.rows, base, operation)) score++;
-      } else if ((plan.wantedUntil[operation] as number) > moment.rank) {
-        if (moment.isUsed(current.rows, base, operation)) score -= 2;
+        if (position.isDone(current.rows, base, operation)) score++;
+      } else if ((plan.wantedUntil[operation] as number) > position.rank) {
+        if (position.isUsed(current.rows, base, operation)) score -= 2;
       }
     }
-    for (const number of moment.openClasses)
-      score -= openCost * (current.rows[base + moment.counterOf(number)] as number);
+    for (const number of position.openClasses)
+      score -= openCost * (current.rows[base + position.counterOf(number)] as number);
     return score;
   }
 
-  /** Whether something is left to try with the returning operation: it isn't done, or done unseen and could still be seen. */
+  /**
+   * Whether the returning operation still needs expansion: it is not done, or it is an unobserved write that
+   * could still be observed.
+   */
   private mustExpand(rows: Int32Array, base: number, operation: number): boolean {
-    if (!this.moment.isDone(rows, base, operation)) return true;
+    if (!this.position.isDone(rows, base, operation)) return true;
     const set = this.operations.set[operation] as number;
-    if (set === noValue || this.moment.isUsed(rows, base, operation)) return false;
-    return this.moment.isTellable(set);
+    if (set === noValue || this.position.isUsed(rows, base, operation)) return false;
+    return this.position.isObservable(set);
   }
 
-  /** Fills `closure` with what can be reached from `current` by orders that end with the operation. */
+  /** Fills `closure` with the configurations reachable from `current` by orders that end with `operation`. */
   private close(operation: number, meter: Meter): boolean {
     const { current, closure } = this;
     closure.clear();
@@ -319,7 +355,7 @@ class RegisterSearch {
       }
       if (meter.isSpent(this.steps(), closure.count)) return false;
       if (settled > 0 && row > this.width * this.growthMax) {
-        this.isCut = true;
+        this.isPruned = true;
         return true;
       }
       this.expand(row, operation);
@@ -332,20 +368,23 @@ class RegisterSearch {
     spare.clear();
     for (let row = 0; row < closure.count; row++) {
       const base = row * closure.stride;
-      if (!closure.isRemoved(row) && this.moment.isDone(closure.rows, base, operation))
+      if (!closure.isRemoved(row) && this.position.isDone(closure.rows, base, operation))
         spare.insert(closure.rows, base);
     }
     [this.current, this.spare] = [spare, this.current];
   }
 
-  /** Lets go of a returned operation: clears its bits, drops what died with it, merges what nobody can tell apart any more. */
+  /**
+   * Retires a returned operation: clears its bits, drops dead configurations and merges indistinguishable
+   * ones.
+   */
   private forget(operation: number): void {
-    const { current, spare, moment } = this;
+    const { current, spare, position } = this;
     const set = this.operations.set[operation] as number;
-    const gone = moment.returned(operation);
+    const gone = position.returned(operation);
     const ended = this.endsHere();
     if (current.count === 1 && !gone && !ended) {
-      moment.clearBits(current.rows, 0, operation);
+      position.clearBits(current.rows, 0, operation);
       return;
     }
     if (ended) {
@@ -357,8 +396,8 @@ class RegisterSearch {
     for (let row = 0; row < current.count; row++) {
       if (current.isRemoved(row)) continue;
       const base = row * current.stride;
-      moment.clearBits(current.rows, base, operation);
-      if (gone && current.rows[base + valueAt] !== set && moment.isLost(current.rows, base, set)) continue;
+      position.clearBits(current.rows, base, operation);
+      if (gone && current.rows[base + valueAt] !== set && position.isLost(current.rows, base, set)) continue;
       spare.insert(current.rows, base);
     }
     [this.current, this.spare] = [spare, current];
@@ -366,7 +405,7 @@ class RegisterSearch {
 
   private endsHere(): boolean {
     const { classesByDeath, classes, valuesByLastNamed, lastNamed } = this.plan;
-    const { rank } = this.moment;
+    const { rank } = this.position;
     const number = classesByDeath[this.nextClassDeath];
     const value = valuesByLastNamed[this.nextValueEnd];
     return (
@@ -380,11 +419,11 @@ class RegisterSearch {
     const { rows, stride, count } = this.current;
     for (; this.nextClassDeath < classes.length; this.nextClassDeath++) {
       const number = classesByDeath[this.nextClassDeath] as number;
-      if ((classes[number] as OpenClass).death > this.moment.rank) break;
-      const heir = this.moment.endOpenClass(number);
-      const counter = this.moment.counterOf(number);
+      if ((classes[number] as OpenClass).death > this.position.rank) break;
+      const heir = this.position.endOpenClass(number);
+      const counter = this.position.counterOf(number);
       for (let base = 0; base < count * stride; base += stride) {
-        if (heir >= 0) bump(rows, base + this.moment.counterOf(heir), rows[base + counter] as number);
+        if (heir >= 0) bump(rows, base + this.position.counterOf(heir), rows[base + counter] as number);
         rows[base + counter] = 0;
       }
     }
@@ -395,7 +434,7 @@ class RegisterSearch {
     const { rows, stride, count } = this.current;
     for (; this.nextValueEnd < valuesByLastNamed.length; this.nextValueEnd++) {
       const value = valuesByLastNamed[this.nextValueEnd] as number;
-      if ((lastNamed[value] as number) > this.moment.rank) break;
+      if ((lastNamed[value] as number) > this.position.rank) break;
       for (let base = 0; base < count * stride; base += stride) {
         if (rows[base + valueAt] === value) rows[base + valueAt] = anyOther;
       }
@@ -404,63 +443,66 @@ class RegisterSearch {
 
   // --- changes
 
-  /** Applies to a configuration every change that may bring the target closer. */
+  /** Applies to a configuration every change that may help to linearize `target`. */
   private expand(row: number, target: number): void {
-    const { closure, moment } = this;
+    const { closure, position } = this;
     const { condition, set } = this.operations;
     const value = closure.rows[row * closure.stride + valueAt] as number;
-    const wantsOther = moment.isOtherWanted(closure.rows, row * closure.stride);
+    const wantsOther = position.isOtherWanted(closure.rows, row * closure.stride);
     const helps = (written: number): boolean =>
-      (wantsOther && written !== value) || moment.isWanted(closure.rows, row * closure.stride, written);
+      (wantsOther && written !== value) || position.isWanted(closure.rows, row * closure.stride, written);
     const tried = ++this.expansions;
-    for (const operation of moment.pending) {
-      if (set[operation] === noValue || moment.isUsed(closure.rows, row * closure.stride, operation))
+    for (const operation of position.pending) {
+      if (set[operation] === noValue || position.isUsed(closure.rows, row * closure.stride, operation))
         continue;
-      if (!moment.holds(operation, value)) continue;
+      if (!position.holds(operation, value)) continue;
       const kind = this.plan.kindOf[operation] as number;
       if (this.triedAt[kind] === tried) continue;
       this.triedAt[kind] = tried;
       const waits = condition[operation] === Condition.any && operation !== target;
-      if (!waits || helps(moment.alive(set[operation] as number))) this.apply(row, operation);
+      if (!waits || helps(position.alive(set[operation] as number))) this.apply(row, operation);
     }
-    for (const number of moment.openClasses) {
+    for (const number of position.openClasses) {
       const each = this.plan.classes[number] as OpenClass;
       if (each.condition === Condition.equal && each.conditionValue !== value) continue;
-      if (!moment.isAvailable(closure.rows, row * closure.stride, number)) continue;
+      if (!position.isAvailable(closure.rows, row * closure.stride, number)) continue;
       if (helps(each.set)) this.apply(row, ~number);
     }
   }
 
-  /** Adds to `closure` what the row becomes by a change: a closed operation, or the complement of an open one's class. */
+  /**
+   * Applies a change to a row and adds the result to `closure`. `change` is a closed operation, or the
+   * bitwise complement of an open class.
+   */
   private apply(row: number, change: number): void {
-    const { closure, scratch, moment } = this;
+    const { closure, scratch, position } = this;
     this.derived++;
     const base = row * closure.stride;
     for (let i = 0; i < closure.stride; i++) scratch[i] = closure.rows[base + i] as number;
     const before = scratch[valueAt] as number;
     const parent = scratch[nodeAt] as number;
-    const value = moment.alive(this.setBy(change));
+    const value = position.alive(this.setBy(change));
     scratch[valueAt] = value;
     if (change < 0) {
-      bump(scratch, moment.counterOf(~change), 1);
+      bump(scratch, position.counterOf(~change), 1);
     } else {
-      moment.setUsed(scratch, 0, change);
-      moment.setDone(scratch, 0, change);
+      position.setUsed(scratch, 0, change);
+      position.setDone(scratch, 0, change);
     }
     this.hideWrites(scratch, change);
-    this.observe(moment.naming(value), value);
-    this.observe(moment.unnamed, value);
-    if (before !== anyOther && before !== value && moment.isLost(scratch, 0, before)) return;
+    this.observe(position.naming(value), value);
+    this.observe(position.unnamed, value);
+    if (before !== anyOther && before !== value && position.isLost(scratch, 0, before)) return;
     const inserted = closure.insert(scratch, 0);
     if (inserted < 0) return;
-    closure.rows[inserted * closure.stride + nodeAt] = this.log.add(parent, change, moment.rank);
+    closure.rows[inserted * closure.stride + nodeAt] = this.log.add(parent, change, position.rank);
   }
 
   private observe(operations: readonly number[], value: number): void {
-    const { moment } = this;
+    const { position } = this;
     for (const observer of operations)
-      if (this.operations.set[observer] === noValue && moment.holds(observer, value))
-        moment.setDone(this.scratch, 0, observer);
+      if (this.operations.set[observer] === noValue && position.holds(observer, value))
+        position.setDone(this.scratch, 0, observer);
   }
 
   private setBy(change: number): number {
@@ -469,40 +511,51 @@ class RegisterSearch {
       : (this.operations.set[change] as number);
   }
 
-  /** Pending blind writes may have come right before this change, as far as its condition allows. */
+  /**
+   * Marks pending blind writes as done. They may have happened just before this change, if its condition
+   * allows that.
+   */
   private hideWrites(row: Int32Array, change: number): void {
     const { condition, conditionValue, set } = this.operations;
     const kind = change < 0 ? (this.plan.classes[~change] as OpenClass).condition : condition[change];
     if (kind === Condition.equal) return;
-    if (kind === Condition.any) return this.moment.setBlindDone(row);
-    for (const write of this.moment.pending) {
+    if (kind === Condition.any) return this.position.setBlindDone(row);
+    for (const write of this.position.pending) {
       if (condition[write] !== Condition.any || set[write] === noValue) continue;
-      if (set[write] !== conditionValue[change]) this.moment.setDone(row, 0, write);
+      if (set[write] !== conditionValue[change]) this.position.setDone(row, 0, write);
     }
   }
 }
 
 /**
- * Where the search is in the history (the rank, what is pending and open), and what that means for a configuration. Rows are
- * given as (array, base); see `Configurations` for their layout.
+ * The search's position in the history: the current rank and the pending and open operations. Also evaluates
+ * configurations at that position. Rows are passed as (array, base). See `Configurations` for their layout.
  */
-class Moment {
+class SearchPosition {
   readonly operations: RegisterOperations;
   readonly plan: RegisterPlan;
   rank = 0;
   /** Closed operations between call and return, in the order of their returns. */
   readonly pending: number[] = [];
-  /** Of these, by value, those that set it or must see it; those that ask for no value by name; and the blind writes, as bits. */
+  /**
+   * Indexes of `pending`. `byValue` lists the operations that write or must observe each value. `unnamed`
+   * lists those that require no specific value. `blind` is a bit set of the unconditional writes.
+   */
   private readonly byValue: (number[] | null)[];
   readonly unnamed: number[] = [];
   private readonly blind: Int32Array;
-  /** Classes of open operations that were called and can still matter, and how many were called of each class. */
+  /**
+   * Classes of open operations that were called and can still matter, and how many were called of each class.
+   */
   readonly openClasses: number[] = [];
   readonly openCalled: Int32Array;
-  /** Per value: when the next one is called that may write it, and the first return of those to come that must see it. */
+  /**
+   * Per value: the next call that may write it, and the earliest return among future operations that must
+   * observe it.
+   */
   private readonly nextWriter: Int32Array;
   private readonly nextSeen: Int32Array;
-  /** The same after the call of an operation: of what it sets, and of what it must see. */
+  /** Per operation: the values of `nextWriter` and `nextSeen` after its call. */
   private readonly writerAfter: Int32Array;
   private readonly seenAfter: Int32Array;
   private readonly usedAt: number;
@@ -516,7 +569,7 @@ class Moment {
     this.returnRank = timeline.returnRank;
     this.events = timeline.events;
     const { count, valueCount } = operations;
-    const words = wordsOf(plan);
+    const words = bitSetWordCount(plan);
     this.usedAt = masksAt + words;
     this.countersAt = masksAt + 2 * words;
     this.byValue = Array.from({ length: valueCount }, () => null);
@@ -539,7 +592,7 @@ class Moment {
     for (const [number, called] of open) this.countOpen(number, called);
   }
 
-  /** These events are still to come. */
+  /** Marks the events in this range of ranks as future events. */
   private foreseeAll(first: number, last: number): void {
     for (let rank = last; rank >= first; rank--) {
       const operation = this.events[rank] as number;
@@ -547,7 +600,7 @@ class Moment {
     }
   }
 
-  /** From the last call to the first. */
+  /** Registers a future call. Must be called in reverse call order. */
   private foresee(operation: number, callRank: number, returnRank: number): void {
     const { condition, conditionValue, set, open } = this.operations;
     const [seen, written] = [conditionValue[operation] as number, set[operation] as number];
@@ -560,7 +613,7 @@ class Moment {
     this.nextSeen[seen] = Math.min(returnRank, this.nextSeen[seen] as number);
   }
 
-  /** An operation was called: what was to come is a little less. */
+  /** Removes a called operation from the lookahead tables. */
   private pass(operation: number): void {
     const { condition, conditionValue, set, open } = this.operations;
     const written = set[operation] as number;
@@ -574,7 +627,7 @@ class Moment {
     this.list(operation, true);
   }
 
-  /** An operation begins or ceases to be pending. */
+  /** Adds an operation to the pending lists, or removes it. */
   private list(operation: number, isPending: boolean): void {
     const { condition, conditionValue, set } = this.operations;
     const written = set[operation] as number;
@@ -588,7 +641,7 @@ class Moment {
     else this.clearBit(this.blind, 0, operation);
   }
 
-  /** All lists are in the order of returns. */
+  /** Inserts into or removes from a list, keeping it sorted by return. */
   private listIn(list: number[], operation: number, isPending: boolean): void {
     if (!isPending) {
       list.splice(list.indexOf(operation), 1);
@@ -602,10 +655,10 @@ class Moment {
 
   /** The pending operations that set a value or must see it. */
   naming(value: number): readonly number[] {
-    return (value === anyOther ? null : this.byValue[value]) ?? nobody;
+    return (value === anyOther ? null : this.byValue[value]) ?? noOperations;
   }
 
-  /** An open operation was called. One called after its own class died belongs to the heir. */
+  /** Records the call of an open operation. If its class has already died, it counts for the heir. */
   callOpen(operation: number): void {
     this.pass(operation);
     let number = this.plan.classOf[operation] as number;
@@ -620,7 +673,7 @@ class Moment {
     bump(this.openCalled, number, by);
   }
 
-  /** A class ends: what is left over of it goes to the heir, if that one lives on. Returns the heir, or -1. */
+  /** Ends a class and moves its count to the heir, if the heir is still alive. Returns the heir, or -1. */
   endOpenClass(number: number): number {
     const at = this.openClasses.indexOf(number);
     if (at >= 0) this.openClasses.splice(at, 1);
@@ -631,7 +684,10 @@ class Moment {
     return heir;
   }
 
-  /** A closed operation returned. True if what it wrote must be seen before anybody else can write it. */
+  /**
+   * Records a closed operation's return. Returns true if its value must be observed before any other
+   * operation can write it.
+   */
   returned(operation: number): boolean {
     this.list(operation, false);
     const set = this.operations.set[operation] as number;
@@ -642,7 +698,7 @@ class Moment {
     return this.returnRank[operation] as number;
   }
 
-  /** The first return of all that must see a value, whether it was called already or not. */
+  /** The earliest return among pending and future operations that must observe a value. */
   private firstToSee(value: number): number {
     const { condition, conditionValue } = this.operations;
     const called = this.naming(value).find(
@@ -652,13 +708,13 @@ class Moment {
     return Math.min(next, end);
   }
 
-  /** The value, or `anyOther` if nobody will ask for it by name. */
+  /** Returns the value, or `anyOther` if no remaining operation mentions it. */
   alive(value: number): number {
     return value !== anyOther && (this.plan.lastNamed[value] as number) >= this.rank ? value : anyOther;
   }
 
-  /** Whether it can make a difference that the register holds this value from now on. */
-  isTellable(value: number): boolean {
+  /** Whether a remaining operation could observe that the register holds this value. */
+  isObservable(value: number): boolean {
     return this.alive(value) !== anyOther || this.plan.lastNotEqual >= this.rank;
   }
 
@@ -678,7 +734,7 @@ class Moment {
     return this.countersAt + (this.plan.classes[number] as OpenClass).column;
   }
 
-  /** Whether an operation that the configuration has not done waits for the value to be this one. */
+  /** Whether an operation that is not yet done in this configuration needs the register to hold `value`. */
   isWanted(rows: Int32Array, base: number, value: number): boolean {
     if (value === anyOther) return false;
     const { condition, conditionValue } = this.operations;
@@ -694,7 +750,7 @@ class Moment {
     return false;
   }
 
-  /** Whether an operation that the configuration has not done waits for the value to be another one. */
+  /** Whether an operation that is not yet done in this configuration needs the value to change. */
   isOtherWanted(rows: Int32Array, base: number): boolean {
     const { condition, conditionValue } = this.operations;
     const value = rows[base + valueAt] as number;
@@ -705,7 +761,10 @@ class Moment {
     return false;
   }
 
-  /** Whether somebody has to see a value that the configuration doesn't hold, before anybody can write it. */
+  /**
+   * Whether the configuration is dead: it no longer holds `value`, which must be observed before it can be
+   * written again.
+   */
   isLost(rows: Int32Array, base: number, value: number): boolean {
     const { condition, conditionValue, set } = this.operations;
     const next = this.nextWriter[value] as number;
@@ -727,12 +786,12 @@ class Moment {
 
   // --- bits of pending operations
 
-  /** The operation has taken effect, perhaps seen by nobody. */
+  /** The operation has taken effect, possibly unobserved. */
   isDone(rows: Int32Array, base: number, operation: number): boolean {
     return this.hasBit(rows, base + masksAt, operation);
   }
 
-  /** The operation was applied for its effect and can't be again. */
+  /** The operation's effect was applied explicitly and cannot be applied again. */
   isUsed(rows: Int32Array, base: number, operation: number): boolean {
     return this.hasBit(rows, base + this.usedAt, operation);
   }
@@ -774,33 +833,36 @@ class Moment {
   }
 }
 
-const nobody: readonly number[] = [];
+const noOperations: readonly number[] = [];
 
 function bump(counts: Int32Array, at: number, by: number): void {
   counts[at] = (counts[at] as number) + by;
 }
 
-/** Words of a bit set of all pending operations. */
-function wordsOf({ slotCount }: RegisterPlan): number {
+/** The number of 32-bit words in a bit set of pending operations. */
+function bitSetWordCount({ slotCount }: RegisterPlan): number {
   return (slotCount + 31) >>> 5;
 }
 
-/** What a configuration says beside its counters. Offsets into a row. */
+/** Offsets of the fixed fields in a configuration's row. */
 const valueAt = 0;
-/** Node of the log of changes that led here. */
+/** The `ChangeLog` node that led to this configuration. */
 const nodeAt = 1;
 const masksAt = 2;
 
-/** A rank behind all others. */
+/** A rank after all others. */
 const never = 0x7fffffff;
 
 const initialRows = 16;
 const removed = -2;
 
 /**
- * A set of configurations, each a row of integers: value, node, `done` bits, `used` bits, and how many open operations of each
- * class were spent. A configuration covers another one if it has the same value, at least the same obligations done, and
- * spent no more: whatever can follow the other can follow it. Covered ones are dropped, which loses nothing.
+ * A set of configurations. Each is a row of integers: value, node, `done` bits, `used` bits, and the number
+ * of used open operations per class.
+ *
+ * A configuration covers (dominates) another if it has the same value, has done at least the same operations
+ * and has used no more. Any continuation of the covered one also works for it, so covered configurations are
+ * dropped.
  */
 class Configurations {
   readonly stride: number;
@@ -828,7 +890,10 @@ class Configurations {
     this.count = 0;
   }
 
-  /** Before a caller changes values in place: this set then only serves to be read row by row. */
+  /**
+   * Drops the per-value index so that the caller can change values in place. The set can then only be
+   * iterated.
+   */
   forgetLists(): void {
     this.heads.fill(-1);
   }
@@ -837,7 +902,10 @@ class Configurations {
     return this.rows[row * this.stride] === removed;
   }
 
-  /** Copies a row in unless one in the set covers it; drops those that it covers. Returns the row's number, or -1. */
+  /**
+   * Copies a row in unless one in the set covers it; drops those that it covers. Returns the row's number, or
+   * -1.
+   */
   insert(from: Int32Array, fromBase: number): number {
     const value = from[fromBase] as number;
     let previous = -1;
@@ -896,7 +964,7 @@ class Configurations {
   }
 }
 
-/** The changes of the register that were tried, as a tree in columns: memory for the order that explains the history. */
+/** The changes that the search tried, stored as a tree. The linearization is rebuilt from it. */
 class ChangeLog {
   private parents = new Int32Array(1024);
   private changes = new Int32Array(1024);
@@ -915,7 +983,7 @@ class ChangeLog {
     return this.count++;
   }
 
-  /** The changes that led to a node, first one first. */
+  /** The changes from the root to a node. */
   pathTo(node: number): Change[] {
     const path: Change[] = [];
     for (let at = node; at >= 0; at = this.parents[at] as number) {

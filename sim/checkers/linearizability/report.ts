@@ -1,8 +1,8 @@
 /**
- * What every checker says, and in which words: the promise, whether it held, and what broke it.
+ * The result type that all checkers share, and time formatting for their messages.
  *
- * A checker that could not tell says `unknown`, which is not a pass. Times in sentences are virtual times, or lines of a log that
- * has no clock.
+ * An undecided check has the status `unknown`, which is not a pass. Times in messages are virtual times, or
+ * line numbers for a log without timestamps.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
@@ -14,7 +14,7 @@ export interface HistoryCheck extends Property {
   readonly detail: StructuredMessage;
 }
 
-/** How a history tells the time of an event. */
+/** Formats the time of an event in a history. */
 export type TimeText = (ns: number) => StructuredMessage;
 
 /** A time rounded down to microseconds: `286.5 ms` below one second, and `16.804524 s` from there on. */
@@ -26,7 +26,7 @@ export const virtualTime: TimeText = (ns) =>
 /** For histories whose times are line numbers of a log. */
 export const lineOfLog: TimeText = (ns) => msg('time/log-line', 'line {line}', { line: Math.floor(ns) });
 
-/** `from 300 ms to 310 ms`; `at 300 ms` where both read the same. */
+/** Formats an interval: `from 300 ms to 310 ms`, or `at 300 ms` if both ends format the same. */
 export function spanText(time: TimeText, fromNs: number, toNs: number): StructuredMessage {
   const [from, to] = [time(fromNs), time(toNs)];
   return from.message === to.message

@@ -1,14 +1,17 @@
 /**
- * Sequential consistency: one order of all operations in which each process keeps its own, whatever the time was (Lamport 1979).
+ * Checks sequential consistency: some total order of all operations respects each process's own order,
+ * regardless of real time (Lamport 1979).
  *
  *     process 1   put(x, 1)   get(y) = absent
- *     process 2   put(y, 1)   get(x) = absent      <- each key alone has an order, both together have none
+ *     process 2   put(y, 1)   get(x) = absent      <- each key alone has a valid order, both together do not
  *
- * So a configuration of the search holds all objects, how far each process is, and which unanswered operations have been used. Two rules keep them
- * few: a read that fits is taken at once, and a configuration is dropped if the same was reached with only some of its unanswered operations.
+ * The property is not local. A search configuration therefore holds the state of all objects, each process's
+ * progress, and the set of open operations used. Two rules limit the search. A read that fits is taken
+ * immediately. A configuration is dropped if the same state was reached using a subset of its open
+ * operations.
  */
 import type { Operation } from '../history/operation.ts';
-import { Wording } from './explanation.ts';
+import { OperationFormatter } from './explanation.ts';
 import {
   type Budget,
   fullModel,
@@ -28,23 +31,25 @@ import { counted, indented } from '../history/messages.ts';
 export const sequentialGuarantee = {
   id: 'history/sequential-consistency',
   guarantee:
-    'All answers fit one order of all operations, in which each process keeps its own (Lamport 1979).',
+    "All responses fit one total order of the operations that respects each process's own order (Lamport 1979).",
 } as const;
 
-interface Found {
+interface SequentialResult {
   readonly verdict: SearchVerdict;
-  /** Ids; empty where there is none. */
+  /** Operation ids in a valid order. Empty if there is none. */
   readonly order: readonly number[];
   readonly violations: readonly Violation[];
 }
 
-/** A key that has no order by itself is found sooner, and told more simply; so each is tried before all together. */
-export function judgeSequential<State, Input, Output>(
+/**
+ * Checks each key alone, then all together. A single-key violation is faster to find and easier to explain.
+ */
+export function checkSequential<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   budget: Budget,
   time: TimeText,
-): Found {
+): SequentialResult {
   const parts = [...partsOf(history, model).values()];
   const share = { ...budget, stepsMax: budget.stepsMax / parts.length };
   for (const part of parts.length > 1 ? parts : []) {
@@ -58,16 +63,16 @@ interface Item<Input, Output> {
   readonly operation: Operation<Input, Output>;
   readonly part: number;
   readonly process: number;
-  /** So many answered ones of its process come before it. */
+  /** The number of completed operations that precede it in its process. */
   readonly at: number;
-  /** Its own in `used`; 0 if it was answered. */
+  /** Its bit in `used`. 0 for a completed operation. */
   readonly bit: bigint;
 }
 
 interface Configuration<State> {
-  /** By part. */
+  /** Indexed by partition. */
   readonly states: readonly Possible<State>[];
-  /** By process, and all together: answered operations that are placed. */
+  /** The number of completed operations placed: per process (`done`) and in total (`placed`). */
   readonly done: readonly number[];
   readonly placed: number;
   readonly used: bigint;
@@ -76,7 +81,7 @@ interface Configuration<State> {
 
 class Search<State, Input, Output> {
   private readonly model: ReturnType<typeof fullModel<State, Input, Output>>;
-  private readonly answered: Item<Input, Output>[][] = [];
+  private readonly completed: Item<Input, Output>[][] = [];
   private readonly open: Item<Input, Output>[] = [];
   private readonly first: Configuration<State>;
   private readonly seen = new Map<string, Configuration<State>[]>();
@@ -89,15 +94,15 @@ class Search<State, Input, Output> {
     for (const { operation, part } of all.sort(byCall)) {
       const process = numbers.get(operation.process) ?? numbers.size;
       numbers.set(operation.process, process);
-      const own = (this.answered[process] ??= []);
+      const own = (this.completed[process] ??= []);
       const bit = isOpen(operation) ? 1n << BigInt(this.open.length) : 0n;
       (bit === 0n ? own : this.open).push({ operation, part, process, at: own.length, bit });
     }
     const states = parts.map(() => this.model.initial);
-    this.first = { states, done: this.answered.map(() => 0), placed: 0, used: 0n, last: null };
+    this.first = { states, done: this.completed.map(() => 0), placed: 0, used: 0n, last: null };
   }
 
-  run(budget: Budget, time: TimeText): Found {
+  run(budget: Budget, time: TimeText): SequentialResult {
     const meter = new Meter(budget);
     let furthest = this.first;
     const stack = [furthest];
@@ -112,9 +117,9 @@ class Search<State, Input, Output> {
     return { verdict: 'violation', order: [], violations: [this.violationAt(furthest, time)] };
   }
 
-  /** The next of each process, the earliest first: mostly that is the order. */
+  /** The next operation of each process, sorted by call, which is usually the right order. */
   private dueIn({ done }: Configuration<State>): Item<Input, Output>[] {
-    return this.answered.flatMap((own, process) => own[done[process] as number] ?? []).sort(byCall);
+    return this.completed.flatMap((own, process) => own[done[process] as number] ?? []).sort(byCall);
   }
 
   private successors(now: Configuration<State>, due: readonly Item<Input, Output>[]): Configuration<State>[] {
@@ -157,15 +162,15 @@ class Search<State, Input, Output> {
   }
 
   private violationAt(furthest: Configuration<State>, time: TimeText): Violation {
-    const wording = new Wording(this.model, time);
+    const formatter = new OperationFormatter(this.model, time);
     const stuck = this.dueIn(furthest);
     const lines = stuck.flatMap(({ operation, process, at }) => {
-      const before = this.answered[process]?.[at - 1]?.operation;
+      const before = this.completed[process]?.[at - 1]?.operation;
       return [
-        indented(wording.withTimes(operation)),
+        indented(formatter.withTimes(operation)),
         ...(before === undefined
           ? []
-          : [msg('history/follows', '    which follows {before}', { before: wording.withTimes(before) })]),
+          : [msg('history/follows', '    which follows {before}', { before: formatter.withTimes(before) })]),
       ];
     });
     return {
@@ -173,10 +178,10 @@ class Search<State, Input, Output> {
       atNs: stuck[0]?.operation.callNs ?? 0,
       ...msg(
         'history/no-sequential-order',
-        'no order of all operations, in which each process keeps its own, explains every answer',
+        "no total order that respects each process\'s own order explains every response",
       ),
       details: [
-        msg('history/longest-order', 'The longest places {operations}. Behind them none of these fits:', {
+        msg('history/longest-order', 'The longest valid order has {operations}. None of these can come next:', {
           operations: counted(furthest.placed, 'operation'),
         }),
         ...lines,

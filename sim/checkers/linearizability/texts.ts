@@ -1,24 +1,24 @@
 /**
- * Keys with get, put and append, as Porcupine's key-value logs have them. The smallest checker here: a model and ten lines. To judge
- * another object, begin with a copy of it.
+ * Checks keys with get, put and append, as in Porcupine's key-value logs. This is the smallest checker, so
+ * copy it to start a new one.
  *
  *     client 1   append(x, "a") |---|
- *     client 2                         get(x) = "" |---|      <- broken: the append had returned
+ *     client 2                         get(x) = "" |---|      <- violation: the append had returned
  */
 import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
-import { type CheckOptions, judgeHistory, type LinearizabilityReport } from './check.ts';
+import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
 import { impossible, type Model } from './model.ts';
 import { msg } from '../../base/message.ts';
 
-/** Judges a history of gets, puts and appends, key by key. */
+/** Checks a history of gets, puts and appends, key by key. */
 export function checkTextStore(
   history: readonly TextOperation[],
   options: CheckOptions,
 ): LinearizabilityReport {
-  return judgeHistory(history, textModel, options);
+  return checkAgainstModel(history, textModel, options);
 }
 
-/** The state is the text of a key; one that nobody wrote holds the empty text. */
+/** The state is one key's string. An unwritten key holds the empty string. */
 export const textModel: Model<string, TextInput, TextOutput> = {
   initial: '',
   part: ({ key }) => key,

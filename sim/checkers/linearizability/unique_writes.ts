@@ -1,15 +1,17 @@
 /**
- * Registers whose values were each written once need no search: `judgeUniqueWrites` (Gibbons and Korach, Testing shared memories, 1997).
+ * Checks a register without a search when each value is written only once (Gibbons and Korach, Testing shared
+ * memories, 1997).
  *
- * Who wrote a value and who saw it stand together in every order, and a swap ties the value that it found to the one that it set: they are a
- * block, whose inner order is known. Of two blocks, A must come first if one of A's operations had returned (its first return) before
- * one of B's was called (its last call). There is an order of all if no two blocks must both come first:
+ * A write and the reads of its value are adjacent in every linearization, and a swap links the value it found
+ * to the value it wrote. These operations form a block with a known internal order. Block A must precede
+ * block B if A's first return is before B's last call. The history is linearizable unless two blocks must
+ * each precede the other:
  *
- *     A   write 1 |--|             read 1 |--|         first return of A, last call of B, ... of A: B lies within A,
- *     B                write 2 |--|                    and has no place
+ *     A   write 1 |--|             read 1 |--|         B lies between A's first return and A's last call,
+ *     B                write 2 |--|                    so there is no valid order
  *
- * Compares that did not hold change nothing. They go where the value is another one, once the blocks are in order. If one finds no place
- * another order might have one: that is for the search to say.
+ * Failed compares change nothing. Once the blocks are ordered, each is inserted where the value differs from
+ * the one it expected. If that fails, another block order might still work, so the full search decides.
  */
 import type { Timeline } from '../history/operation.ts';
 import type { SearchResult } from './model.ts';
@@ -17,8 +19,8 @@ import { Condition, noValue, proven, type Register, type RegisterOperations } fr
 
 const none = -1;
 
-/** Null: a value was written twice, or this can't tell. */
-export function judgeUniqueWrites(register: Register): SearchResult | null {
+/** Returns null if a value was written twice or the fast path cannot decide. */
+export function checkUniqueWrites(register: Register): SearchResult | null {
   const { operations, timeline } = register;
   const values = valuesOf(operations, timeline);
   if (values === null) return null;
@@ -31,13 +33,13 @@ export function judgeUniqueWrites(register: Register): SearchResult | null {
 }
 
 interface Values {
-  /** Per value: who wrote it, who swapped it for another one; -1 for nobody. */
+  /** Per value: the operation that wrote it, and the swap that replaced it. -1 for none. */
   readonly writer: Int32Array;
   readonly swap: Int32Array;
   /** Per value its readers, linked by `nextReader`. */
   readonly reader: Int32Array;
   readonly nextReader: Int32Array;
-  /** Two swaps found the same value: one of them is wrong. */
+  /** True if two successful swaps found the same value, which is a violation. */
   readonly isTorn: boolean;
 }
 
@@ -54,7 +56,8 @@ function valuesOf(
   for (let i = 0; i < count; i++) {
     const value = set[i] as number;
     if (value === noValue) continue;
-    // The register holds the first value from the beginning. What a delete found is any value but one.
+    // Give up on a rewrite of the initial value, a repeated value, or a delete (whose prior value is
+    // unknown).
     if (value === 0 || writer[value] !== none || condition[i] === Condition.notEqual) return null;
     writer[value] = i;
   }
@@ -64,7 +67,7 @@ function valuesOf(
     isTorn ||= swap[value] !== none;
     swap[value] = i;
   };
-  // From the last call to the first, so that readers stand in the order of their calls.
+  // Iterate backwards, so that the linked lists of readers end up in call order.
   for (let rank = events.length - 1; rank >= 0; rank--) {
     const i = events[rank] as number;
     if (i < 0 || condition[i] !== Condition.equal || open[i] === 1) continue;
@@ -75,7 +78,7 @@ function valuesOf(
       reader[value] = i;
     }
   }
-  // Of what nobody answered only that was done which somebody saw: then what it found was there, too.
+  // An open swap counts only if its value was observed. Its expected value must then have been present too.
   for (let value = 0; value < valueCount; value++) {
     for (let at = value; reader[at] !== none || swap[at] !== none;) {
       const i = writer[at] as number;
@@ -92,7 +95,7 @@ class Blocks {
   private readonly operations: RegisterOperations;
   private readonly timeline: Timeline;
   private readonly values: Values;
-  /** Per block the value that it begins with, its first return and its last call. */
+  /** Per block: its first value, its first return and its last call. */
   private readonly first: number[] = [];
   private readonly firstReturn: number[] = [];
   private readonly lastCall: number[] = [];
@@ -104,7 +107,7 @@ class Blocks {
     this.values = values;
   }
 
-  /** False if a block has no order in itself. */
+  /** Builds the blocks. Returns false if one has no valid internal order. */
   build(): boolean {
     const { values, operations } = this;
     if (values.isTorn) return false;
@@ -116,7 +119,7 @@ class Blocks {
       if (!isFirst || (writer !== none && operations.open[writer] === 1 && !isSeen)) continue;
       if (!this.add(value, inBlock)) return false;
     }
-    // What nobody wrote, or swaps that only explain each other.
+    // A value outside every block was never written, or belongs to a cycle of swaps.
     for (let value = 0; value < operations.valueCount; value++) {
       const isSeen = values.reader[value] !== none || values.swap[value] !== none;
       const writer = values.writer[value] as number;
@@ -128,14 +131,14 @@ class Blocks {
 
   private add(first: number, inBlock: Uint8Array): boolean {
     const { callRank, returnRank } = this.timeline;
-    // The first value was there before all.
+    // The initial value precedes every operation.
     let [firstReturn, lastCall] = [first === 0 ? none : this.timeline.ranks, none];
     let isRight = true;
     this.visit(first, (operation, isLast, value) => {
       inBlock[value] = 1;
       const end = returnRank[operation] as number;
       firstReturn = Math.min(firstReturn, end);
-      // All that stand before it in the block were called before it returned.
+      // Every earlier operation of the block must have been called before this one returned.
       isRight &&= end > lastCall;
       this.pendingCall = Math.max(this.pendingCall, callRank[operation] as number);
       if (isLast) lastCall = Math.max(lastCall, this.pendingCall);
@@ -148,10 +151,12 @@ class Blocks {
     return isRight;
   }
 
-  /** Last call of those that may change places with each other. */
+  /** The last call in the current group of freely reorderable operations. */
   private pendingCall = none;
 
-  /** Calls back with the operations of a block in order; `isLast` of those whose order among each other is free. */
+  /**
+   * Visits a block's operations in order. `isLast` marks the end of a group of freely reorderable operations.
+   */
   private visit(first: number, visitor: (operation: number, isLast: boolean, value: number) => void): void {
     const { writer, swap, reader, nextReader } = this.values;
     if (first !== 0) visitor(writer[first] as number, true, first);
@@ -165,7 +170,7 @@ class Blocks {
     }
   }
 
-  /** Puts the blocks in order; false if two must both come first. */
+  /** Sorts the blocks. Returns false if two must each precede the other. */
   putInOrder(): boolean {
     const { firstReturn, lastCall } = this;
     const blocks = firstReturn.map((_, at) => at);
@@ -176,7 +181,7 @@ class Blocks {
       if ((firstReturn[long[at] as number] as number) < (lastCall[long[at - 1] as number] as number))
         return false;
     }
-    // A short one goes to its last call, or behind the long one that this lies in.
+    // A short block goes at its last call, or after the long block that contains that call.
     const place = Float64Array.from(firstReturn);
     const short = blocks.filter((at) => !isLong(at));
     short.sort((a, b) => (lastCall[a] as number) - (lastCall[b] as number));
@@ -201,14 +206,17 @@ class Blocks {
   }
 }
 
-/** The order with the compares that did not hold, each at the first place that real time and the values allow; null if one has none. */
+/**
+ * Inserts each failed compare at the first position that real time and the values allow. Returns null if one
+ * has none.
+ */
 function withCompares(operations: RegisterOperations, timeline: Timeline, order: number[]): number[] | null {
   const { count, condition } = operations;
   if (!condition.includes(Condition.notEqual)) return order;
   const placeOf = new Int32Array(count).fill(none);
   for (let at = 0; at < order.length; at++) placeOf[order[at] as number] = at + 1;
   if (!placeCompares(operations, timeline, order, placeOf)) return null;
-  // Those of one place are linked in the order of their calls.
+  // Link the compares at each position in call order.
   const first = new Int32Array(order.length + 1).fill(none);
   const next = new Int32Array(count);
   for (let rank = timeline.ranks - 1; rank >= 0; rank--) {
@@ -226,7 +234,9 @@ function withCompares(operations: RegisterOperations, timeline: Timeline, order:
   return whole;
 }
 
-/** Place `n` is behind the first n operations of the order. False if a compare has none. */
+/**
+ * Position `n` follows the first n operations of the order. Returns false if a compare has no valid position.
+ */
 function placeCompares(
   { condition, conditionValue, set }: RegisterOperations,
   { events, ranks, returnRank }: Timeline,
@@ -239,12 +249,12 @@ function placeCompares(
     const value = set[order[at] as number] as number;
     valueAt[at + 1] = value === noValue ? (valueAt[at] as number) : value;
   }
-  // The first place at which the value is another one.
+  // For each position, the next position with a different value.
   const after = new Int32Array(size + 1);
   after[size] = size + 1;
   for (let at = size - 1; at >= 0; at--)
     after[at] = valueAt[at] === valueAt[at + 1] ? (after[at + 1] as number) : at + 1;
-  // By rank: the last place that is before all who were called from there on.
+  // For each rank, the last position that precedes every operation called at or after that rank.
   const last = new Int32Array(ranks + 1).fill(size);
   for (let rank = ranks - 1; rank >= 0; rank--) {
     const event = events[rank] as number;

@@ -1,12 +1,12 @@
 /**
- * Judges a history by any model. This is the door for every object that is no plain register: the whole store without revisions, the v2
- * store, the membership, texts that are appended to.
+ * The generic linearizability search. It handles every object that is not a plain register, such as the whole
+ * store without revisions, the v2 store, membership and appendable strings.
  *
- * The search is that of Wing and Gong (1993): depth first, it takes an operation that no other one must precede, steps the model, and
- * undoes the step where it leads nowhere. Lowe (Testing for linearizability, 2017) made it fast enough for real histories: calls and
- * returns stand in a doubly linked list, and a memo of (operations that are placed, state) keeps it from trying the same configuration
- * twice. Without the memo 20 concurrent operations could take 20! attempts. It is still exponential in the number of concurrent operations,
- * so it has a budget; when that is used up the answer is `unknown`.
+ * The algorithm is Wing and Gong's depth-first search (1993). It picks an operation that no other must
+ * precede, steps the model, and backtracks at a dead end. Lowe (Testing for linearizability, 2017) added a
+ * doubly linked list of calls and returns, and a memo of visited (linearized operations, state) pairs.
+ * Without the memo, 20 concurrent operations could take 20! attempts. The search is still exponential in the
+ * concurrency, so it returns `unknown` when its budget runs out.
  */
 import { type Timeline, timelineOf } from '../history/operation.ts';
 import {
@@ -15,7 +15,7 @@ import {
   fullModel,
   impossible,
   isOpen,
-  type Judge,
+  type PartitionChecker,
   Meter,
   type Model,
   type SearchResult,
@@ -30,13 +30,13 @@ interface Candidate<Input, Output> {
   readonly open: boolean;
 }
 
-interface Known<State> {
+interface InternedState<State> {
   readonly id: number;
   readonly state: State;
-  readonly next: Known<State> | null;
+  readonly next: InternedState<State> | null;
 }
 
-/** Open operations are kept apart and tried last, for most of them never matter. */
+/** Open operations are stored separately and tried last, because most of them never matter. */
 class Search<State, Input, Output> {
   private readonly model: FullModel<State, Input, Output>;
   private readonly candidates: readonly Candidate<Input, Output>[];
@@ -55,10 +55,10 @@ class Search<State, Input, Output> {
 
   private readonly order: number[] = [];
   private readonly undoStates: State[] = [];
-  /** By its key the id of a state, or, behind one another, those of all states that share it. */
-  private readonly stateIds = new Map<string | number, Known<State>>();
+  /** Maps a state key to a linked list of the states that share it, with their ids. */
+  private readonly stateIds = new Map<string | number, InternedState<State>>();
   private states = 0;
-  /** The state whose id was asked for last, and the id. */
+  /** Caches the last `idOf` lookup. */
   private lastState: State;
   private lastId = none;
   private readonly memo = new SearchMemo();
@@ -110,7 +110,8 @@ class Search<State, Input, Output> {
     while (this.closedLeft > 0) {
       if (meter.isSpent(++steps, this.memo.entries)) return { verdict: 'unknown', order: [], steps };
       const event = timeline.events[at] as number;
-      // A return whose operation is not linearized: nothing behind it may come before it. The open ones are left to try.
+      // This return's operation is not linearized, so no later call can go next. Only open operations remain
+      // to try.
       if (openAt === none && event < 0) openAt = 0;
       let operation = openAt === none ? event : none;
       if (openAt !== none) {
@@ -129,7 +130,7 @@ class Search<State, Input, Output> {
       }
       const { input, output } = candidates[operation] as Candidate<Input, Output>;
       const stepped = model.step(state, input, output);
-      // One without an answer that changes nothing explains nothing: it may as well never have happened.
+      // Skip an open operation that changes nothing: it is equivalent to never applying it.
       const isIdle = openAt !== none && stepped !== impossible && this.idOf(stepped) === this.idOf(state);
       if (
         stepped !== impossible &&
@@ -150,8 +151,9 @@ class Search<State, Input, Output> {
   }
 
   /**
-   * Whether the operation placed last has no answer, and this one would lead to the same state without it: a lost write that is overwritten at once.
-   * That order is tried anyway. Without this rule n lost writes are 2^n ways to the same place.
+   * Whether this operation immediately overwrites the open operation placed last, so that the state would be
+   * the same without it. The search tries that order anyway. Without this rule, n open writes give 2^n paths
+   * to the same state.
    */
   private hidesLast(input: Input, output: Output | undefined, stepped: State): boolean {
     const last = this.order.at(-1);
@@ -177,7 +179,9 @@ class Search<State, Input, Output> {
     return at;
   }
 
-  /** Marks the operation and lifts it out of the list, unless the search has been there. */
+  /**
+   * Marks the operation as linearized and unlinks it. Returns false if the configuration was already visited.
+   */
   private linearize(operation: number, state: State): boolean {
     const bit = this.bit[operation] as number;
     const set = this.linearized;
@@ -199,7 +203,10 @@ class Search<State, Input, Output> {
     return true;
   }
 
-  /** Equal states share an id. The key of a large state costs much, and a read leaves the state that had its id just now. */
+  /**
+   * Interns a state. The last lookup is cached, because keys of large states are expensive and reads do not
+   * change the state.
+   */
   private idOf(state: State): number {
     if (this.lastId !== none && state === this.lastState) return this.lastId;
     const { key: keyOf, equal } = this.model;
@@ -208,7 +215,7 @@ class Search<State, Input, Output> {
     let known = first;
     while (known !== null && equal?.(known.state, state) === false) known = known.next;
     if (known === null) {
-      // Only who compares needs the state again.
+      // Retain the state only if `equal` will need it.
       known = { id: this.states++, state: equal === undefined ? this.model.initial : state, next: first };
       this.stateIds.set(key, known);
     }
@@ -239,8 +246,8 @@ class Search<State, Input, Output> {
   }
 }
 
-/** The judge for any model: by the search, whatever faster way there is. */
-export function judgeByModel<State, Input, Output>(model: Model<State, Input, Output>): Judge<Input, Output> {
+/** Returns a checker that runs the generic search, ignoring the model's fast path. */
+export function searchByModel<State, Input, Output>(model: Model<State, Input, Output>): PartitionChecker<Input, Output> {
   const full = fullModel(model);
   return (operations, budget) => {
     const candidates = operations.map((operation): Candidate<Input, Output> => ({
@@ -256,8 +263,9 @@ const initialWords = 1 << 12;
 const initialBuckets = 1 << 10;
 
 /**
- * The configurations a search has been in: (set of linearized operations, state). A set is stored as the length of its full
- * prefix and the words behind it, so its size follows the number of concurrent operations and not the history's length.
+ * The visited configurations: (set of linearized operations, state). A set is stored as the length of its
+ * all-ones prefix plus the remaining words, so its size depends on the concurrency and not on the history's
+ * length.
  */
 class SearchMemo {
   private arena = new Int32Array(initialWords);

@@ -1,76 +1,82 @@
 /**
- * Queues, stacks, sets, counters and ids without a search, in polynomial time where their values are unique. Each answers null where it can't
- * tell; then the search does. The tests hold both to the same verdict.
+ * Polynomial-time checks for queues, stacks, sets, counters and ids with unique values. Each returns null if
+ * it cannot decide, and the generic search takes over. The tests check that both agree.
  */
 import { type Call, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
-import { dataText, isOpen, type Judge, Meter, type SearchResult } from '../linearizability/model.ts';
+import { dataText, isOpen, type PartitionChecker, Meter, type SearchResult } from '../linearizability/model.ts';
 import { checkQueue, type QueueOperation } from './queues.ts';
 
-type Fast = Judge<Call, unknown, SearchResult | null>;
+type FastCheck = PartitionChecker<Call, unknown, SearchResult | null>;
 
-/** Plain data, by what it holds. */
+/** Compares plain data by value. */
 export function same(a: unknown, b: unknown): boolean {
   return a === b || (typeof a === 'object' && typeof b === 'object' && dataText(a) === dataText(b));
 }
 
-/** What is in a list or set; nothing in what is neither, as a set that nobody made yet is read as null. */
+/**
+ * Returns the items of a list or set, or none for any other value. A set that does not exist yet reads as
+ * null.
+ */
 export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : value instanceof Set ? [...value] : [];
 }
 
 /** `enqueue(3)`, `read() = [1, 2]` */
 export function describeCall({ f, value, key }: Call, output: unknown): string {
-  const isAsked = value !== undefined && value !== null;
-  const asked = [...(key === undefined ? [] : [key]), ...(isAsked ? [dataText(value)] : [])];
-  const isTold = output !== undefined && output !== null && !same(output, value);
-  return `${f}(${asked.join(', ')})${isTold ? ` = ${dataText(output)}` : ''}`;
+  const hasArgument = value !== undefined && value !== null;
+  const args = [...(key === undefined ? [] : [key]), ...(hasArgument ? [dataText(value)] : [])];
+  const hasResult = output !== undefined && output !== null && !same(output, value);
+  return `${f}(${args.join(', ')})${hasResult ? ` = ${dataText(output)}` : ''}`;
 }
 
-/** These ways find no order, only that there is one. */
+/** Builds a result without an order. The fast paths only prove that one exists. */
 function found(isRight: boolean, steps: number): SearchResult {
   return { verdict: isRight ? 'linearizable' : 'violation', order: [], steps };
 }
 
-/** Undefined: nobody heard it. */
-export function answerOf({ outcome }: ObjectOperation): unknown {
+/** Returns the response, or undefined if there was none. */
+export function responseOf({ outcome }: ObjectOperation): unknown {
   return outcome.status === 'ok' ? outcome.output : undefined;
 }
 
-/** Puts and takes with their ranks for times; null if a value was put twice, or an answer is not told. */
-function puttingAndTaking(
+/**
+ * Converts to queue operations with ranks as times. Returns null if a value was inserted twice or a removal
+ * has no recorded result.
+ */
+function toQueueOperations(
   operations: readonly ObjectOperation[],
   puts: string,
   takes: string,
 ): QueueOperation[] | null {
   const { callRank, returnRank } = timelineOf(operations, isOpen);
   const values = new Set<string>();
-  const said: QueueOperation[] = [];
+  const converted: QueueOperation[] = [];
   for (const [at, operation] of operations.entries()) {
     const { f, value } = operation.input;
-    const output = answerOf(operation);
+    const output = responseOf(operation);
     const isPut = f === puts;
     if ((!isPut && f !== takes) || (!isPut && output === undefined && !isOpen(operation))) return null;
     const text = isPut ? dataText(value) : output === undefined || output === null ? null : dataText(output);
     if (isPut && values.size === values.add(text as string).size) return null;
     const returnNs = isOpen(operation) ? null : (returnRank[at] as number);
-    said.push({
+    converted.push({
       kind: isPut ? 'enqueue' : 'dequeue',
       value: text,
       callNs: callRank[at] as number,
       returnNs,
     });
   }
-  return said;
+  return converted;
 }
 
-export const judgeQueue: Fast = (operations) => {
-  const queue = puttingAndTaking(operations, 'enqueue', 'dequeue');
+export const fastCheckQueue: FastCheck = (operations) => {
+  const queue = toQueueOperations(operations, 'enqueue', 'dequeue');
   return queue === null ? null : found(checkQueue(queue, false).length === 0, queue.length);
 };
 
-/** What holds of a queue but the order. */
-export const judgeBag: Fast = (operations) => {
-  const queue = puttingAndTaking(operations, 'enqueue', 'dequeue');
+/** Checks all queue rules except FIFO order. */
+export const fastCheckBag: FastCheck = (operations) => {
+  const queue = toQueueOperations(operations, 'enqueue', 'dequeue');
   if (queue === null) return null;
   return found(
     checkQueue(queue, false).every(({ rule }) => rule === 'first in, first out'),
@@ -80,8 +86,8 @@ export const judgeBag: Fast = (operations) => {
 
 // --- stacks
 
-/** A value of a stack: when it was pushed and popped. */
-interface Stay {
+/** When one value was pushed and popped. */
+interface StackValue {
   readonly pushCall: number;
   readonly pushReturn: number;
   readonly popCall: number;
@@ -89,20 +95,21 @@ interface Stay {
 }
 
 /**
- * A stack can be empty whenever nothing must be in it, and then what comes before has nothing to do with what comes after. Where something is
- * in it all the time, one value must lie below all others: pushed first, popped last. Without that one the rest must be a stack again.
+ * Checks a stack recursively. The history splits into independent groups wherever the stack can be empty. In
+ * each group, one value must be at the bottom: pushed first and popped last. The rest of the group must again
+ * be a valid stack.
  *
- *     push a |--|                                  pop a |--|      a can lie below
+ *     push a |--|                                  pop a |--|      a can be at the bottom
  *                push b |--|   pop b |--|
  *                              push c |--|  pop c |--|             b and c: empty in between
  */
-export const judgeStack: Fast = (operations, budget) => {
-  const stack = puttingAndTaking(operations, 'push', 'pop');
+export const fastCheckStack: FastCheck = (operations, budget) => {
+  const stack = toQueueOperations(operations, 'push', 'pop');
   const stays = stack === null ? null : staysOf(stack);
   if (stack === null || stays === null) return null;
   const meter = new Meter(budget);
-  const verdict = isRightlyNested(stays, looksOf(stack), meter);
-  // A pop without an answer may have taken one that is still there for all we know.
+  const verdict = isRightlyNested(stays, emptyPopsOf(stack), meter);
+  // A pop without a response may have removed a value that appears to be still there.
   const isLost = stack.some(
     ({ kind, value, returnNs }) => kind === 'dequeue' && value === null && returnNs === null,
   );
@@ -110,15 +117,15 @@ export const judgeStack: Fast = (operations, budget) => {
   return found(verdict, stack.length);
 };
 
-/** Null if one was popped twice, or never pushed: the search will explain it. */
-function staysOf(stack: readonly QueueOperation[]): Stay[] | null {
+/** Returns null if a value was popped twice or never pushed. The generic search explains those cases. */
+function staysOf(stack: readonly QueueOperation[]): StackValue[] | null {
   const pops = new Map<string, QueueOperation>();
   for (const each of stack) {
     if (each.kind !== 'dequeue' || each.value === null) continue;
     if (pops.has(each.value)) return null;
     pops.set(each.value, each);
   }
-  const stays = stack.flatMap(({ kind, value, callNs, returnNs }): Stay[] => {
+  const stays = stack.flatMap(({ kind, value, callNs, returnNs }): StackValue[] => {
     if (kind !== 'enqueue') return [];
     const pop = pops.get(value as string);
     pops.delete(value as string);
@@ -130,27 +137,27 @@ function staysOf(stack: readonly QueueOperation[]): Stay[] | null {
   return pops.size > 0 ? null : stays;
 }
 
-function looksOf(stack: readonly QueueOperation[]): { readonly call: number; readonly end: number }[] {
+function emptyPopsOf(stack: readonly QueueOperation[]): { readonly call: number; readonly end: number }[] {
   return stack.flatMap(({ kind, value, callNs, returnNs }) =>
     kind === 'dequeue' && value === null && returnNs !== null ? [{ call: callNs, end: returnNs }] : [],
   );
 }
 
-/** Null: out of budget. */
+/** Returns null if the budget runs out. */
 function isRightlyNested(
-  all: readonly Stay[],
-  looks: readonly { readonly call: number; readonly end: number }[],
+  all: readonly StackValue[],
+  emptyPops: readonly { readonly call: number; readonly end: number }[],
   meter: Meter,
 ): boolean | null {
   if (all.some(({ pushCall, popReturn }) => popReturn < pushCall)) return false;
-  // Where push and pop overlap, the value may have been there for no time at all.
+  // If its push and pop overlap, a value may have been removed immediately, so it constrains nothing.
   const stays = all.filter(({ pushReturn, popCall }) => pushReturn < popCall);
   stays.sort((a, b) => a.pushReturn - b.pushReturn);
-  const full = spells(stays).map((group) => [group[0]?.pushReturn ?? 0, lastPop(group)] as const);
-  if (looks.some(({ call, end }) => full.some(([from, until]) => from < call && end < until))) return false;
+  const full = splitAtEmpty(stays).map((group) => [group[0]?.pushReturn ?? 0, lastPop(group)] as const);
+  if (emptyPops.some(({ call, end }) => full.some(([from, until]) => from < call && end < until))) return false;
   let steps = 0;
   for (const left = [stays]; left.length > 0;) {
-    for (const group of spells(left.pop() as Stay[])) {
+    for (const group of splitAtEmpty(left.pop() as StackValue[])) {
       steps += group.length;
       if (meter.isSpent(steps, 0)) return null;
       const [first, last] = [group[0]?.pushReturn as number, lastPop(group)];
@@ -162,13 +169,13 @@ function isRightlyNested(
   return true;
 }
 
-function lastPop(group: readonly Stay[]): number {
+function lastPop(group: readonly StackValue[]): number {
   return group.reduce((latest, { popCall }) => Math.max(latest, popCall), 0);
 }
 
-/** Parts between which the stack can be empty. They come in the order of their pushes' returns. */
-function spells(stays: readonly Stay[]): Stay[][] {
-  const groups: Stay[][] = [];
+/** Splits values into groups between which the stack can be empty. The input is sorted by push return. */
+function splitAtEmpty(stays: readonly StackValue[]): StackValue[][] {
+  const groups: StackValue[][] = [];
   let until = -Infinity;
   for (const stay of stays) {
     if (stay.pushReturn > until) groups.push([]);
@@ -181,20 +188,20 @@ function spells(stays: readonly Stay[]): Stay[][] {
 // --- sets, counters, ids
 
 /**
- * A set that only grows: of two reads one shows all that the other does. So reads stand in the order of their sizes, and each add between the
- * reads that don't show its value and those that do; nothing may have returned before something at an earlier place was called.
+ * Checks a grow-only set. Of any two reads, one contains the other, so reads are ordered by size. Each add
+ * goes between the reads without its value and those with it. The resulting order must respect real time.
  */
-export const judgeGrowingSet: Fast = (operations) => {
+export const fastCheckGrowingSet: FastCheck = (operations) => {
   const reads = operations.flatMap((operation, at) => {
-    const output = answerOf(operation);
+    const output = responseOf(operation);
     if (operation.input.f !== 'read' || output === undefined) return [];
     return [{ at, shown: [...new Set(listOf(output).map(dataText))] }];
   });
   const isOther = (operation: ObjectOperation): boolean =>
-    operation.input.f === 'add' ? answerOf(operation) === false : operation.input.f !== 'read';
+    operation.input.f === 'add' ? responseOf(operation) === false : operation.input.f !== 'read';
   if (operations.some(isOther)) return null;
   reads.sort((a, b) => a.shown.length - b.shown.length || a.at - b.at);
-  // Places: adds that the first read shows, that read, adds that the next one shows besides, ...
+  // Positions alternate: adds first seen by read 0, read 0, adds first seen by read 1, read 1, and so on.
   const placeOf = new Map<string, number>();
   const places = new Float64Array(operations.length).fill(NaN);
   for (const [n, { at, shown }] of reads.entries()) {
@@ -208,7 +215,10 @@ export const judgeGrowingSet: Fast = (operations) => {
   return found(isRight && isInTime(timeline, places), operations.length);
 };
 
-/** The first add of a value puts it there; others say only that it is there when they return. False if nobody added one that was read. */
+/**
+ * Positions the adds. The first add of a value inserts it, and later ones only show that it is present at
+ * their return. Returns false if a read value was never added.
+ */
 function placeAdds(
   operations: readonly ObjectOperation[],
   { events }: Timeline,
@@ -222,14 +232,14 @@ function placeAdds(
     if (operation?.input.f !== 'add') continue;
     const value = dataText(operation.input.value);
     const place = placeOf.get(value) ?? (isOpen(operation) ? NaN : last);
-    // One half less: it bounds what comes behind it, and nothing bounds it.
+    // A half position marks a repeated add: it constrains later operations but is not constrained itself.
     places[at] = added.has(value) ? place - 0.5 : place;
     added.add(value);
   }
   return [...placeOf.keys()].every((value) => added.has(value));
 }
 
-/** Nothing had returned before something at an earlier place was called. */
+/** Whether no operation returned before an operation at an earlier position was called. */
 function isInTime({ events }: Timeline, places: Float64Array): boolean {
   let highest = -Infinity;
   for (const event of events) {
@@ -241,13 +251,13 @@ function isInTime({ events }: Timeline, places: Float64Array): boolean {
   return true;
 }
 
-/** Each id is larger than those that had been given before it was asked for, and given once. */
-export const judgeGrowingIds: Fast = (operations) => {
-  const ids = operations.map(answerOf);
-  const told = ids.filter((id) => id !== undefined);
-  if (!told.every((id) => typeof id === 'number')) return null;
+/** Checks that ids are unique, and that each exceeds all ids returned before its call. */
+export const fastCheckGrowingIds: FastCheck = (operations) => {
+  const ids = operations.map(responseOf);
+  const returned = ids.filter((id) => id !== undefined);
+  if (!returned.every((id) => typeof id === 'number')) return null;
   const places = Float64Array.from(ids, (id) => (typeof id === 'number' ? id : NaN));
-  const isOnce = new Set(told).size === told.length;
+  const isOnce = new Set(returned).size === returned.length;
   let highest = -Infinity;
   const isGrowing = timelineOf(operations, isOpen).events.every((event) => {
     const id = places[event < 0 ? ~event : event] as number;
@@ -257,8 +267,8 @@ export const judgeGrowingIds: Fast = (operations) => {
   return found(isOnce && isGrowing, operations.length);
 };
 
-/** A read out of its bounds is wrong in every order. What lies between them is for the search. */
-export function judgeCounter(initial: number): Fast {
+/** A read outside its bounds is a violation in every order. Other histories need the search. */
+export function fastCheckCounter(initial: number): FastCheck {
   return (operations) =>
     outOfBounds(operations, initial).length > 0 ? found(false, operations.length) : null;
 }
@@ -269,7 +279,10 @@ interface Bounds {
   most: number;
 }
 
-/** Reads of a counter that don't lie between the least and the most that the adds can make by then. None of the operations has failed. */
+/**
+ * Returns the counter reads outside the range that completed and concurrent adds allow. `operations` must not
+ * include failed operations.
+ */
 export function outOfBounds(operations: readonly ObjectOperation[], initial: number): Bounds[] {
   let [least, most] = [initial, initial];
   const reading = new Map<number, Bounds>();
@@ -278,10 +291,10 @@ export function outOfBounds(operations: readonly ObjectOperation[], initial: num
     const at = event < 0 ? ~event : event;
     const operation = operations[at] as ObjectOperation;
     const { f, value } = operation.input;
-    const output = answerOf(operation);
+    const output = responseOf(operation);
     if (f !== 'read') {
       const by = typeof value === 'number' ? value : 1;
-      // Until it returns it may have been done or not.
+      // A pending add may or may not have taken effect.
       const [low, high] = event < 0 ? [Math.max(by, 0), Math.min(by, 0)] : [Math.min(by, 0), Math.max(by, 0)];
       [least, most] = [least + low, most + high];
       for (const each of reading.values()) {

@@ -1,6 +1,6 @@
 /**
- * Logs that many read: Kafka's, the events of a watch, and what a reader can tell of the order of writes when each key is written once. Their
- * promise is that all see one order:
+ * Checks logs with many readers: Kafka partitions, watch events, and the write order that readers observe
+ * when each key is written once. All readers must see the same order:
  *
  *     partition 7    offset   0   1   2   3
  *                    value    a   b   c   d
@@ -9,13 +9,13 @@
  */
 import { type ObjectOperation, watchWentBack } from '../history/operation.ts';
 import { dataText } from '../linearizability/model.ts';
-import { answerOf, listOf } from './collections.ts';
-import { type Found, judgeBy, type Tally } from './tallies.ts';
+import { responseOf, listOf } from './collections.ts';
+import { type TallyViolation, checkWithTally, type Tally } from './tallies.ts';
 import { msg } from '../../base/message.ts';
 
 type Step = readonly [verb: string, ...rest: readonly unknown[]];
 
-/** Of an answer, or of the call where nobody heard it. */
+/** Returns the steps of the response, or of the request if there was no response. */
 function stepsOf({ input, outcome }: ObjectOperation): readonly Step[] {
   const value = outcome.status === 'ok' ? outcome.output : input.value;
   if (!Array.isArray(value)) return [];
@@ -33,21 +33,21 @@ function isOk({ outcome }: ObjectOperation): boolean {
 
 // --- Kafka
 
-/** A message of a partition, as it was sent or as somebody polled it. */
+/** A message in a partition, as sent or as polled. */
 interface Message {
   readonly operation: ObjectOperation;
   readonly key: string;
   readonly value: string;
-  /** -1: nobody was told. */
+  /** -1 if the offset was not reported. */
   readonly offset: number;
 }
 
-function messageOf(operation: ObjectOperation, key: unknown, told: unknown): Message {
-  const isPlaced = Array.isArray(told) && told.length === 2;
-  const [offset, value] = isPlaced ? (told as readonly unknown[]) : [null, told];
+function messageOf(operation: ObjectOperation, key: unknown, reported: unknown): Message {
+  const isPlaced = Array.isArray(reported) && reported.length === 2;
+  const [offset, value] = isPlaced ? (reported as readonly unknown[]) : [null, reported];
   return {
     operation,
-    // As the key of a map a partition is a text, whatever it is elsewhere.
+    // A partition is a string when it is a map key, so normalize it to a string everywhere.
     key: typeof key === 'string' ? key.replace(/^:|^"|"$/g, '') : dataText(key),
     value: dataText(value),
     offset: typeof offset === 'number' ? offset : -1,
@@ -55,8 +55,8 @@ function messageOf(operation: ObjectOperation, key: unknown, told: unknown): Mes
 }
 
 function sentBy(operation: ObjectOperation): Message[] {
-  return stepsOf(operation).flatMap(([verb, key, told]) =>
-    verb === 'send' ? [messageOf(operation, key, told)] : [],
+  return stepsOf(operation).flatMap(([verb, key, reported]) =>
+    verb === 'send' ? [messageOf(operation, key, reported)] : [],
   );
 }
 
@@ -66,8 +66,8 @@ function polledBy(operation: ObjectOperation): Message[] {
   return polls.flatMap(([key, messages]) => listOf(messages).map((each) => messageOf(operation, key, each)));
 }
 
-/** `7 at 3`: a partition and an offset, or a value. */
-function placeOf(key: string, what: string | number): string {
+/** A map key for an offset or a value within a partition: `3 of 7`. */
+function partitionKeyOf(key: string, what: string | number): string {
   return `${what} of ${key}`;
 }
 
@@ -75,7 +75,7 @@ const kafkaTally: Tally = {
   id: 'object/log',
   guarantee:
     'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
-  look: (history) => {
+  findViolations: (history) => {
     const sent = history.flatMap(sentBy);
     const polled = history.flatMap(polledBy);
     return [
@@ -88,13 +88,13 @@ const kafkaTally: Tally = {
 };
 
 /** Two values at one offset, or one value at two. */
-function misplaced(messages: readonly Message[]): Found[] {
+function misplaced(messages: readonly Message[]): TallyViolation[] {
   const values = new Map<string, Message>();
   const offsets = new Map<string, Message>();
   return messages.flatMap((message) => {
     const { key, value, offset, operation } = message;
     if (offset < 0) return [];
-    const [at, of] = [placeOf(key, offset), placeOf(key, value)];
+    const [at, of] = [partitionKeyOf(key, offset), partitionKeyOf(key, value)];
     const [other, before] = [values.get(at), offsets.get(of)];
     if (other === undefined) values.set(at, message);
     if (before === undefined) offsets.set(of, message);
@@ -126,22 +126,22 @@ function misplaced(messages: readonly Message[]): Found[] {
   });
 }
 
-function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Found[] {
-  const seen = new Set(polled.map(({ key, value }) => placeOf(key, value)));
+function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): TallyViolation[] {
+  const seen = new Set(polled.map(({ key, value }) => partitionKeyOf(key, value)));
   const highest = new Map<string, number>();
   for (const { key, offset } of polled) highest.set(key, Math.max(offset, highest.get(key) ?? -1));
-  const asked = new Map(sent.map((each) => [placeOf(each.key, each.value), each.operation]));
+  const senders = new Map(sent.map((each) => [partitionKeyOf(each.key, each.value), each.operation]));
   const lost = sent.filter(
     ({ operation, key, value, offset }) =>
-      isOk(operation) && offset >= 0 && offset <= (highest.get(key) ?? -1) && !seen.has(placeOf(key, value)),
+      isOk(operation) && offset >= 0 && offset <= (highest.get(key) ?? -1) && !seen.has(partitionKeyOf(key, value)),
   );
-  const foreign = polled.flatMap(({ operation, key, value }): Found[] => {
-    const sender = asked.get(placeOf(key, value));
+  const foreign = polled.flatMap(({ operation, key, value }): TallyViolation[] => {
+    const sender = senders.get(partitionKeyOf(key, value));
     if (sender === undefined)
       return [
         {
           text: (context) =>
-            msg('log/unsent-value', '{operation}, got {value} of {key}, which nobody sent', {
+            msg('log/unsent-value', '{operation}, got {value} of {key}, which was never sent', {
               ...context,
               value,
               key,
@@ -163,9 +163,9 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Fo
     ];
   });
   return [
-    ...lost.map(({ operation, key, value }): Found => ({
+    ...lost.map(({ operation, key, value }): TallyViolation => ({
       text: (context) =>
-        msg('log/lost-value', '{operation}: nobody ever got {value} of {key}, though later ones were seen', {
+        msg('log/lost-value', '{operation}: no consumer ever got {value} of {key}, though later messages were seen', {
           ...context,
           value,
           key,
@@ -176,8 +176,11 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Fo
   ];
 }
 
-/** Who keeps its partitions goes on where it was. Who subscribes may be given others at any time. */
-function outOfOrder(history: readonly ObjectOperation[], polled: readonly Message[]): Found[] {
+/**
+ * Finds polls that skip or go back. A consumer with assigned partitions must resume where it stopped. A
+ * subscriber may be rebalanced between polls.
+ */
+function outOfOrder(history: readonly ObjectOperation[], polled: readonly Message[]): TallyViolation[] {
   const known = new Map<string, Set<number>>();
   for (const { key, offset } of polled) known.set(key, (known.get(key) ?? new Set()).add(offset));
   const sorted = new Map([...known].map(([key, offsets]) => [key, [...offsets].sort((a, b) => a - b)]));
@@ -192,7 +195,7 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
     const { process, input } = operation;
     if (input.f === 'assign' || input.f === 'subscribe' || !last.has(process)) last.set(process, new Map());
     const own = last.get(process) as Map<string, Message>;
-    return polledBy(operation).flatMap((message): Found[] => {
+    return polledBy(operation).flatMap((message): TallyViolation[] => {
       const { key, offset } = message;
       const before = own.get(key);
       own.set(key, message);
@@ -220,16 +223,16 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
   });
 }
 
-/** What one process sends to a partition comes behind what it has sent there before. */
-function sentBackwards(sent: readonly Message[]): Found[] {
+/** Finds sends that got a lower offset than an earlier send by the same process to the same partition. */
+function sentBackwards(sent: readonly Message[]): TallyViolation[] {
   const last = new Map<string, Message>();
-  return sent.flatMap((message): Found[] => {
+  return sent.flatMap((message): TallyViolation[] => {
     const { operation, key, offset } = message;
     if (!isOk(operation) || offset < 0) return [];
-    const before = last.get(placeOf(key, operation.process));
-    last.set(placeOf(key, operation.process), message);
+    const before = last.get(partitionKeyOf(key, operation.process));
+    last.set(partitionKeyOf(key, operation.process), message);
     if (before === undefined || before.offset <= offset) return [];
-    const text: Found['text'] = (context) =>
+    const text: TallyViolation['text'] = (context) =>
       msg(
         'log/send-order',
         '{operation}, is put at offset {offset} of {key}, before what it had sent earlier',
@@ -250,13 +253,13 @@ interface Watcher {
 const watchTally: Tally = {
   id: 'object/watch',
   guarantee:
-    'All who watch a key see the same values in the same order, each from the beginning to where it came.',
-  look: (history) => {
-    const back = history.filter((operation) => answerOf(operation) === watchWentBack);
+    'All watchers of a key see the same values in the same order, from the beginning up to their own revision.',
+  findViolations: (history) => {
+    const back = history.filter((operation) => responseOf(operation) === watchWentBack);
     if (back.length > 0)
-      return back.map((each): Found => ({
+      return back.map((each): TallyViolation => ({
         text: (context) =>
-          msg('log/watch-regressed', '{operation}, was told of a revision that it had passed', context),
+          msg('log/watch-regressed', '{operation}, received a revision that it had already passed', context),
         operations: [each],
       }));
     const watchers = new Map<number, Watcher>();
@@ -269,13 +272,15 @@ const watchTally: Tally = {
       own.revision = Math.max(own.revision, Number(seen.get(':revision') ?? 0));
       watchers.set(process, { ...own, operation });
     }
-    if (watchers.size === 0) return msg('log/no-watchers', 'nobody watched');
+    if (watchers.size === 0) return msg('log/no-watchers', 'the history has no watchers');
     return differences([...watchers.values()]);
   },
 };
 
-/** Who came furthest, and there is the same as most, is right. */
-function differences(watchers: readonly Watcher[]): Found[] {
+/**
+ * Compares each watcher with a reference: the one with the highest revision, with ties broken by majority.
+ */
+function differences(watchers: readonly Watcher[]): TallyViolation[] {
   const votes = new Map<string, number>();
   const textOf = ({ revision, log }: Watcher): string => `${revision} ${log.join()}`;
   for (const each of watchers) votes.set(textOf(each), (votes.get(textOf(each)) ?? 0) + 1);
@@ -304,13 +309,13 @@ function differences(watchers: readonly Watcher[]): Found[] {
   });
 }
 
-// --- what readers of many keys can tell
+// --- write order across keys
 
 const longForkTally: Tally = {
   id: 'object/no-long-fork',
   guarantee:
-    'Of keys that are written once, all readers see the writes come in one order (snapshot isolation).',
-  look: (history) => {
+    'If each key is written once, all readers observe the writes in the same order (snapshot isolation).',
+  findViolations: (history) => {
     const groups = new Map<
       string,
       { readonly operation: ObjectOperation; readonly seen: ReadonlySet<string> }[]
@@ -329,7 +334,7 @@ const longForkTally: Tally = {
     }
     return [...groups.values()].flatMap((reads) => {
       const sorted = reads.sort((a, b) => a.seen.size - b.seen.size);
-      return sorted.slice(1).flatMap(({ operation, seen }, at): Found[] => {
+      return sorted.slice(1).flatMap(({ operation, seen }, at): TallyViolation[] => {
         const before = sorted[at] as (typeof sorted)[number];
         const missing = [...before.seen].find((key) => !seen.has(key));
         if (missing === undefined) return [];
@@ -353,12 +358,12 @@ const longForkTally: Tally = {
 const sequentialTally: Tally = {
   id: 'object/sequential',
   guarantee:
-    'Who looks for what one process wrote, the last first, finds all that it wrote before what is there.',
-  look: (history) =>
-    history.flatMap((operation): Found[] => {
+    "A client that reads one process's writes in reverse order, and sees one, also sees all earlier ones.",
+  findViolations: (history) =>
+    history.flatMap((operation): TallyViolation[] => {
       if (operation.input.f !== 'read' || !isOk(operation)) return [];
-      const seen = listOf(answerOf(operation));
-      // Of several keys each answer names its own.
+      const seen = listOf(responseOf(operation));
+      // With several keys, each response is a [key values] pair.
       const found = Array.isArray(seen.at(-1)) ? listOf(seen.at(-1)) : seen;
       const first = found.findIndex((each) => each !== null);
       return first < 0 || !found.includes(null, first)
@@ -379,13 +384,13 @@ const sequentialTally: Tally = {
 
 const commentsTally: Tally = {
   id: 'object/comments',
-  isInTime: true,
-  guarantee: 'Who sees a write sees all that were answered before it was asked for.',
-  look: (history) => {
+  needsRealTime: true,
+  guarantee: 'A read that sees a write also sees every write that completed before that write was called.',
+  findViolations: (history) => {
     const writes = history.filter(({ input, outcome }) => input.f === 'write' && outcome.status !== 'fail');
-    return history.flatMap((read): Found[] => {
+    return history.flatMap((read): TallyViolation[] => {
       if (read.input.f !== 'read' || !isOk(read)) return [];
-      const seen = new Set(listOf(answerOf(read)).map(dataText));
+      const seen = new Set(listOf(responseOf(read)).map(dataText));
       const isSeen = ({ input }: ObjectOperation): boolean => seen.has(dataText(input.value));
       const last = writes.filter(isSeen).at(-1);
       const missing = writes.find(
@@ -410,16 +415,16 @@ const commentsTally: Tally = {
 
 const echoTally: Tally = {
   id: 'object/echo',
-  guarantee: 'What was sent comes back.',
-  look: (history) =>
-    history.flatMap((operation): Found[] => {
+  guarantee: 'Each response echoes its request.',
+  findViolations: (history) =>
+    history.flatMap((operation): TallyViolation[] => {
       const { input, outcome } = operation;
       if (outcome.status !== 'ok') return [];
-      const told =
+      const reported =
         outcome.output instanceof Map
           ? (outcome.output as ReadonlyMap<string, unknown>).get(':echo')
           : outcome.output;
-      return dataText(told) === dataText(input.value)
+      return dataText(reported) === dataText(input.value)
         ? []
         : [
             {
@@ -431,10 +436,10 @@ const echoTally: Tally = {
 };
 
 export const logs = {
-  kafka: judgeBy(kafkaTally),
-  watch: judgeBy(watchTally),
-  'long-fork': judgeBy(longForkTally),
-  sequential: judgeBy(sequentialTally),
-  comments: judgeBy(commentsTally),
-  echo: judgeBy(echoTally),
+  kafka: checkWithTally(kafkaTally),
+  watch: checkWithTally(watchTally),
+  'long-fork': checkWithTally(longForkTally),
+  sequential: checkWithTally(sequentialTally),
+  comments: checkWithTally(commentsTally),
+  echo: checkWithTally(echoTally),
 } as const;

@@ -1,23 +1,24 @@
 /**
- * The objects that people test: registers, sets, locks, queues, stacks, counters, accounts, ids. Each is a model, and `objects` judges by name.
+ * Models of common objects: registers, sets, locks, queues, stacks, counters, accounts and id generators.
+ * `objects` maps model names to checkers.
  *
- * A call is a function and its argument, as most histories write it (`:f :enqueue, :value 3`); an answer is a value. What a lock gives or a queue
- * holds is plain data and compared as such. Where there is a faster way than the search, the model knows it (collections.ts).
+ * A call is a function and its argument (`:f :enqueue, :value 3`). Arguments and responses are plain data,
+ * compared by value. The fast paths are in collections.ts.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Call, ObjectOperation } from '../history/operation.ts';
-import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../linearizability/check.ts';
+import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from '../linearizability/check.ts';
 import { anyOf, dataText, impossible, type Model } from '../linearizability/model.ts';
 import { Condition, noValue, type Register, RegisterTable } from '../linearizability/register.ts';
-import { judgeRegister } from '../linearizability/register_search.ts';
+import { checkRegister } from '../linearizability/register_search.ts';
 import {
   describeCall,
-  judgeBag,
-  judgeCounter,
-  judgeGrowingIds,
-  judgeGrowingSet,
-  judgeQueue,
-  judgeStack,
+  fastCheckBag,
+  fastCheckCounter,
+  fastCheckGrowingIds,
+  fastCheckGrowingSet,
+  fastCheckQueue,
+  fastCheckStack,
   listOf,
   same,
 } from './collections.ts';
@@ -29,12 +30,12 @@ type ObjectModel<State> = Model<State, Call, unknown>;
 
 const readers = new Set(['read', 'contains', 'peek', 'size']);
 
-/** An operation is not in the words of these models. */
+/** Thrown if an operation's input is not a `Call`. */
 class ModelError extends Error {
   override readonly name = 'ModelError';
 }
 
-/** What all have in common. */
+/** The members that all these models share. */
 const object = {
   part: (call: Call): string => {
     if (typeof call.f === 'string') return call.key ?? '';
@@ -48,7 +49,10 @@ const object = {
 
 // --- registers
 
-/** `read`, `write` of a value, `cas` of [old, new]: answered false if the register held another value. */
+/**
+ * A register: `read`, `write` of a value, and `cas` of [old, new]. A `cas` returns false if the register held
+ * another value.
+ */
 export function registerModel(initial: unknown = null): ObjectModel<unknown> {
   return {
     ...object,
@@ -71,16 +75,16 @@ export function registerModel(initial: unknown = null): ObjectModel<unknown> {
         const output = outcome.status === 'ok' ? outcome.output : undefined;
         if (input.f === 'write') table.add(own, operation, Condition.any, 0, numberOf(input.value));
         else if (input.f === 'read') {
-          const isTold = output !== undefined;
-          const value = isTold ? numberOf(output) : 0;
-          table.add(own, operation, isTold ? Condition.equal : Condition.any, value, noValue);
+          const isReported = output !== undefined;
+          const value = isReported ? numberOf(output) : 0;
+          table.add(own, operation, isReported ? Condition.equal : Condition.any, value, noValue);
         } else {
           const [old, next] = pairOf(input.value).map(numberOf) as [number, number];
           if (output === false) table.add(own, operation, Condition.notEqual, old, noValue);
           else table.add(own, operation, Condition.equal, old, next);
         }
       }
-      return judgeRegister(table.finish()[0] as Register, budget);
+      return checkRegister(table.finish()[0] as Register, budget);
     },
   };
 }
@@ -89,12 +93,15 @@ function pairOf(value: unknown): readonly [unknown, unknown] {
   return Array.isArray(value) ? [value[0], value[1]] : [undefined, undefined];
 }
 
-/** Several registers that are read and written together: `txn` of [[`r`, key, null], [`w`, key, value], ...], answered with what was read. */
+/**
+ * Several registers accessed atomically: `txn` of [[`r`, key, null], [`w`, key, value], ...]. The response
+ * fills in the values read.
+ */
 export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   ...object,
   initial: new Map(),
   step: (held, { value }, output) => {
-    // Most steps that are tried are reads, and copy nothing.
+    // Copy lazily, because most attempted steps only read.
     let next: Map<string, unknown> | undefined;
     for (const [at, each] of listOf(value).entries()) {
       const [f, key, written] = listOf(each);
@@ -125,53 +132,59 @@ function isWrite(verb: unknown): boolean {
 interface LockState {
   readonly holder: string | null;
   readonly holds: number;
-  /** The fence of the present holder, null if nobody was told; and the highest so far. */
+  /** The current holder's fencing token (null if not reported), and the highest token so far. */
   readonly fence: number | null;
   readonly highest: number;
 }
 
 export interface LockRules {
-  /** Only who holds it may release it. */
+  /** If true, only the holder may release the lock. Default: false. */
   readonly owned?: boolean;
-  /** How often its holder may take it; once unless told. */
+  /** How many times the holder may acquire the lock without releasing it. Default: 1. */
   readonly holdsMax?: number;
 }
 
-/** `acquire`, answered with a fence if it has them: each holder gets a higher one than all before; false: somebody held it. `release`. */
+/**
+ * A lock with `acquire` and `release`. `acquire` returns false if the lock is held. It may return a fencing
+ * token, which must exceed those of all earlier holders.
+ */
 export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): ObjectModel<LockState> {
   return {
     ...object,
-    // Fences may begin at 0.
+    // Fencing tokens may start at 0.
     initial: { holder: null, holds: 0, fence: null, highest: -1 },
     step: (state, { f, by = '' }, output) => {
       const { holder, holds, fence, highest } = state;
-      const isHis = holds > 0 && (!owned || holder === by);
+      const isHolder = holds > 0 && (!owned || holder === by);
       if (f === 'release') {
-        if (output === false) return isHis ? impossible : state;
-        if (!isHis) return impossible;
+        if (output === false) return isHolder ? impossible : state;
+        if (!isHolder) return impossible;
         return holds > 1 ? { ...state, holds: holds - 1 } : { holder: null, holds: 0, fence: null, highest };
       }
-      const isFree = holds === 0 || (isHis && owned && holds < holdsMax);
+      const isFree = holds === 0 || (isHolder && owned && holds < holdsMax);
       if (output === false) return isFree ? impossible : state;
       if (!isFree) return impossible;
-      const told = typeof output === 'number' ? output : null;
+      const reported = typeof output === 'number' ? output : null;
       const next = { holder: owned ? by : null, holds: holds + 1 };
       if (holds === 0) {
-        if (told !== null && told <= highest) return impossible;
-        return { ...next, fence: told, highest: told ?? highest + 1 };
+        if (reported !== null && reported <= highest) return impossible;
+        return { ...next, fence: reported, highest: reported ?? highest + 1 };
       }
-      // Nobody may have been told of the fence until now.
-      const isRight = told === null || (fence === null ? told >= highest : told === fence);
-      return isRight ? { ...next, fence: told ?? fence, highest: Math.max(highest, told ?? 0) } : impossible;
+      // A reentrant acquire may be the first to report the token.
+      const isRight = reported === null || (fence === null ? reported >= highest : reported === fence);
+      return isRight ? { ...next, fence: reported ?? fence, highest: Math.max(highest, reported ?? 0) } : impossible;
     },
     describeState: ({ holder, holds }) =>
       holds === 0
         ? msg('state/lock-free', 'the lock is free')
-        : msg('state/lock-held', '{holder} holds the lock', { holder: holder ?? 'somebody' }),
+        : msg('state/lock-held', '{holder} holds the lock', { holder: holder ?? 'a client' }),
   };
 }
 
-/** `acquire` and `release` of one permit, or of `value`; only who has them gives them back. */
+/**
+ * A semaphore: `acquire` and `release` of `value` permits (default 1). A client can release only permits that
+ * it holds.
+ */
 export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string, number>> {
   return {
     ...object,
@@ -196,7 +209,7 @@ export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string,
   };
 }
 
-// --- what holds many values
+// --- collections
 
 type Held = readonly unknown[];
 
@@ -206,7 +219,9 @@ function heldText(held: Held): StructuredMessage {
     : msg('state/items', 'it holds {items}', { items: held.map(dataText).join(', ') });
 }
 
-/** Whatever is put in comes out again, `pick` says which. Taking from an empty one answers null. */
+/**
+ * A generic collection. `pick` selects the index to remove. Removing from an empty collection returns null.
+ */
 function collection(puts: string, pick: (held: Held, wanted: unknown) => number): ObjectModel<Held> {
   return {
     ...object,
@@ -224,11 +239,11 @@ function collection(puts: string, pick: (held: Held, wanted: unknown) => number)
 }
 
 /** `enqueue`, `dequeue`: first in, first out. */
-export const queueModel: ObjectModel<Held> = { ...collection('enqueue', () => 0), fast: judgeQueue };
+export const queueModel: ObjectModel<Held> = { ...collection('enqueue', () => 0), fast: fastCheckQueue };
 /** `push`, `pop`: last in, first out. */
 export const stackModel: ObjectModel<Held> = {
   ...collection('push', (held) => held.length - 1),
-  fast: judgeStack,
+  fast: fastCheckStack,
 };
 
 /** `enqueue`, `dequeue`, in any order. */
@@ -237,7 +252,7 @@ export const bagModel: ObjectModel<Held> = {
   step: (held, call, output) => {
     if (call.f === 'enqueue') return [...held, call.value];
     if (output === null) return held.length === 0 ? held : impossible;
-    // Nobody heard what it took: it may have been any.
+    // Without a response, the dequeue may have removed any item.
     const taken = held.flatMap((each, at) => (output === undefined || same(each, output) ? [at] : []));
     if (taken.length === 0) return impossible;
     if (call.f === 'peek') return held;
@@ -246,10 +261,13 @@ export const bagModel: ObjectModel<Held> = {
       : held.toSpliced(taken[0] as number, 1);
   },
   key: (held) => held.map(dataText).sort(compareStrings).join(),
-  fast: judgeBag,
+  fast: fastCheckBag,
 };
 
-/** `add`, `remove`, `contains` of a value; `read` of all. An `add` of what is there, and a `remove` of what is not, may be answered false. */
+/**
+ * A set: `add`, `remove` and `contains` of a value, and `read` of all values. An `add` or `remove` that
+ * changes nothing may return false.
+ */
 export const setModel: ObjectModel<ReadonlySet<string>> = {
   ...object,
   initial: new Set(),
@@ -267,19 +285,19 @@ export const setModel: ObjectModel<ReadonlySet<string>> = {
     held.size === 0
       ? msg('state/set-empty', 'the set is empty')
       : msg('state/set', 'the set holds {items}', { items: [...held].join(', ') }),
-  fast: judgeGrowingSet,
+  fast: fastCheckGrowingSet,
 };
 
 // --- numbers
 
 export interface CounterRules {
   readonly initial?: number;
-  /** It never leaves these: an `add` that would is refused, and answered false. */
+  /** Bounds of the counter. An `add` that would exceed them returns false. Default: unbounded. */
   readonly min?: number;
   readonly max?: number;
 }
 
-/** `add` of any number, one unless told; `read`. An add may be answered with the count that it made. */
+/** A counter: `add` of a number (default 1) and `read`. An add may return the new count. */
 export function counterModel({
   initial = 0,
   min = -Infinity,
@@ -296,11 +314,14 @@ export function counterModel({
       return fits && (typeof output !== 'number' || output === next) ? next : impossible;
     },
     describeState: (count) => msg('state/count', 'the count is {count}', { count }),
-    ...(min === -Infinity && max === Infinity ? { fast: judgeCounter(initial) } : {}),
+    ...(min === -Infinity && max === Infinity ? { fast: fastCheckCounter(initial) } : {}),
   };
 }
 
-/** `transfer` of { from, to, amount }, false if there was not enough; `read` of all balances. */
+/**
+ * Accounts: `transfer` of { from, to, amount }, which returns false on insufficient funds, and `read` of all
+ * balances.
+ */
 export function bankModel(balances: ReadonlyMap<unknown, number>): ObjectModel<ReadonlyMap<string, number>> {
   return {
     ...object,
@@ -329,7 +350,7 @@ function sameBalances(held: ReadonlyMap<string, number>, shown: unknown): boolea
   );
 }
 
-/** `generate`: each id is larger than all that were given before it was asked for. */
+/** An id generator: `generate` returns an id larger than all ids returned before its call. */
 export const growingIdsModel: ObjectModel<number> = {
   ...object,
   initial: -Infinity,
@@ -338,19 +359,22 @@ export const growingIdsModel: ObjectModel<number> = {
     return typeof output === 'number' && output > last ? output : impossible;
   },
   describeState: (last) => msg('state/last-id', '{last} had been given', { last }),
-  fast: judgeGrowingIds,
+  fast: fastCheckGrowingIds,
 };
 
 // --- by name
 
-export type JudgeObject = (
+export type ObjectChecker = (
   history: readonly ObjectOperation[],
   options: CheckOptions,
 ) => LinearizabilityReport;
 
-/** `writer`: its answers count only if they tell more than what was asked, as many clients give that back. */
-function judgeAs<State>(model: ObjectModel<State>, writer = ''): JudgeObject {
-  return (history, options) => judgeHistory(withoutEchoes(history, writer), model, options);
+/**
+ * Returns a checker for a model. If every response to the `writer` verb merely echoes its request, as many
+ * clients do, those responses are ignored.
+ */
+function checkerFor<State>(model: ObjectModel<State>, writer = ''): ObjectChecker {
+  return (history, options) => checkAgainstModel(withoutEchoes(history, writer), model, options);
 }
 
 function withoutEchoes(history: readonly ObjectOperation[], writer: string): readonly ObjectOperation[] {
@@ -364,19 +388,19 @@ function withoutEchoes(history: readonly ObjectOperation[], writer: string): rea
   );
 }
 
-/** What histories call them. Those of tallies.ts and logs.ts are no linearizable objects. */
-export const objects: Readonly<Record<string, JudgeObject>> = {
-  'multi-register': judgeAs(multiRegisterModel),
-  mutex: judgeAs(lockModel(), 'acquire'),
-  'owned-mutex': judgeAs(lockModel({ owned: true }), 'acquire'),
-  'reentrant-mutex': judgeAs(lockModel({ owned: true, holdsMax: 2 }), 'acquire'),
-  semaphore: judgeAs(semaphoreModel(2)),
-  'fifo-queue': judgeAs(queueModel),
-  'unordered-queue': judgeAs(bagModel),
-  stack: judgeAs(stackModel),
-  'linearizable-set': judgeAs(setModel),
-  counter: judgeAs(counterModel(), 'add'),
-  'growing-ids': judgeAs(growingIdsModel),
+/** Checkers by model name. Those from tallies.ts and logs.ts check weaker properties than linearizability. */
+export const objects: Readonly<Record<string, ObjectChecker>> = {
+  'multi-register': checkerFor(multiRegisterModel),
+  mutex: checkerFor(lockModel(), 'acquire'),
+  'owned-mutex': checkerFor(lockModel({ owned: true }), 'acquire'),
+  'reentrant-mutex': checkerFor(lockModel({ owned: true, holdsMax: 2 }), 'acquire'),
+  semaphore: checkerFor(semaphoreModel(2)),
+  'fifo-queue': checkerFor(queueModel),
+  'unordered-queue': checkerFor(bagModel),
+  stack: checkerFor(stackModel),
+  'linearizable-set': checkerFor(setModel),
+  counter: checkerFor(counterModel(), 'add'),
+  'growing-ids': checkerFor(growingIdsModel),
   ...tallies,
   ...logs,
 };

@@ -1,21 +1,22 @@
 /**
- * Queues (etcd: recipe.Queue, recipe.PriorityQueue): what is taken was put, once; the first first, or the most urgent first; nobody finds a
- * queue empty while something is in it.
+ * Checks queues (etcd's recipe.Queue and recipe.PriorityQueue). Each dequeued item was enqueued and is
+ * dequeued once, in FIFO or priority order. No dequeue reports an empty queue while it holds an item.
  *
  *     client 1   enqueue a |---|   enqueue b |---|
- *     client 2                                      dequeue: b |---|   dequeue: a |---|      <- broken: a was put first
+ *     client 2                                      dequeue: b |---|   dequeue: a |---|      <- violation
  *
- * Times decide only where one operation was over before the other began. Linear but for sorting: no search.
+ * Only non-overlapping operations are ordered. With unique values the FIFO check needs no search and is
+ * linear apart from sorting.
  */
 import type { Fields } from '../history/file_reading.ts';
 import type { Operation } from '../history/operation.ts';
-import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../linearizability/check.ts';
+import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from '../linearizability/check.ts';
 import { impossible, type Model } from '../linearizability/model.ts';
 import {
-  foundIn,
+  withSourceLines,
   isOver,
-  judged,
-  judgedBySearch,
+  formReport,
+  reportFromSearch,
   type RecipeForm,
   type RecipeViolation,
   type Span,
@@ -27,18 +28,18 @@ const queueForm: RecipeForm = {
   recipe: 'queue',
   id: 'recipe/queue',
   guarantee:
-    'What is taken was put, once, and what was put first is taken first; nobody finds it empty while something is in it; a drained queue lost nothing.',
+    'Each dequeued item was enqueued and is dequeued once, in FIFO order; a non-empty queue is never reported empty; a drained queue lost nothing.',
   head: ['drained'],
   read: (head, lines) => {
     const drained = head.flag('drained');
     const operations = lines.map((fields) => queueOperation(fields, []));
     return {
       operations: operations.length,
-      judge: (budget) => {
+      check: (budget) => {
         if (!isPutAgain(operations))
-          return judged(foundIn(checkQueue(operations, drained), { items: operations, lines }));
+          return formReport(withSourceLines(checkQueue(operations, drained), { items: operations, lines }));
         const equal = operations.map((each) => ({ ...each, priority: 0 }));
-        return judgedBySearch(searchPriorityQueue(equal, drained, { ...budget, describe: queueWords }));
+        return reportFromSearch(searchPriorityQueue(equal, drained, { ...budget, describe: formatQueueOperation }));
       },
     };
   },
@@ -48,35 +49,35 @@ const priorityQueueForm: RecipeForm = {
   recipe: 'priorityQueue',
   id: 'recipe/priority-queue',
   guarantee:
-    'What is taken was put, once, and nothing is taken while something more urgent is waiting; of the same priority what was put first is taken first; nobody finds it empty while something is in it; a drained queue lost nothing.',
+    'Each dequeued item was enqueued and is dequeued once, by priority and then in FIFO order; a non-empty queue is never reported empty; a drained queue lost nothing.',
   head: ['drained'],
   read: (head, lines) => {
     const drained = head.has('drained') && head.flag('drained');
     const operations = lines.map((fields): PriorityOperation => ({
       ...queueOperation(fields, ['priority']),
-      // Who found it empty took nothing of any priority.
+      // A dequeue that found the queue empty has no priority.
       priority: fields.has('priority') || fields.has('value') ? fields.integer('priority') : 0,
     }));
     return {
       operations: operations.length,
-      judge: (budget) => {
+      check: (budget) => {
         const found = isPutAgain(operations)
           ? []
           : [...withoutOrder(checkQueue(operations, drained)), ...checkPriorities(operations)];
-        if (found.length > 0) return judged(foundIn(found, { items: operations, lines }));
-        return judgedBySearch(searchPriorityQueue(operations, drained, budget));
+        if (found.length > 0) return formReport(withSourceLines(found, { items: operations, lines }));
+        return reportFromSearch(searchPriorityQueue(operations, drained, budget));
       },
     };
   },
 };
 
-/** Then nobody can tell by a value who put it: it takes a search. */
+/** Whether a value is enqueued twice. It then no longer identifies its enqueue, so a search is needed. */
 function isPutAgain(operations: readonly QueueOperation[]): boolean {
   const put = operations.flatMap(({ kind, value }) => (kind === 'enqueue' ? [value] : []));
   return new Set(put).size < put.length;
 }
 
-function queueWords({ kind, value }: QueueOperation): string {
+function formatQueueOperation({ kind, value }: QueueOperation): string {
   return value === null ? `${kind}()` : `${kind}(${JSON.stringify(value)})`;
 }
 
@@ -90,7 +91,7 @@ function queueOperation(fields: Fields, more: readonly string[]): QueueOperation
 
 export interface QueueOperation extends Span {
   readonly kind: 'enqueue' | 'dequeue';
-  /** Unique among the values enqueued; null: a dequeue that found the queue empty, or whose answer nobody heard. */
+  /** Unique among the enqueued values. Null for a dequeue that found the queue empty or got no response. */
   readonly value: string | null;
 }
 
@@ -99,20 +100,21 @@ const orderRule = 'first in, first out';
 type QueueRule = 'once' | 'no inventions' | 'nothing lost' | 'not empty' | typeof orderRule;
 
 /**
- * A queue: what is taken was put, once; what was put first is taken first; nobody finds it empty while something is in it; with
- * `drained`, everything that was certainly put was taken. An operation without a return may or may not have happened.
+ * Checks a FIFO queue. With `drained`, every completed enqueue must also have been dequeued. An operation
+ * without a return may or may not have taken effect.
  *
- * Exact for values that are put once (Henzinger, Sezgin, Vafeiadis: Aspect-oriented linearizability proofs, 2013). What was put and is never
- * seen again must have been taken by dequeues whose answers nobody heard, one each. All that asks for it has one form: everything whose
- * enqueue returned before x was gone by y. As these sets lie in each other, it is enough that each is no larger than the number of such
- * dequeues that were called by y.
+ * The check is exact for unique values (Henzinger, Sezgin, Vafeiadis: Aspect-oriented linearizability proofs,
+ * 2013). A value that was enqueued but never seen again must have been removed by a dequeue without a
+ * response, one value per dequeue. Every such constraint has the form "all values enqueued before x were gone
+ * by y". These sets are nested, so it is enough that each is no larger than the number of such dequeues
+ * called by y.
  */
 export function checkQueue(
   operations: readonly QueueOperation[],
   drained: boolean,
 ): RecipeViolation<QueueRule>[] {
   const { violations, stays } = pairUp(operations);
-  const gone = new Unseen(operations, stays);
+  const gone = new UnseenItems(operations, stays);
   return [
     ...violations,
     ...firstInFirstOut(operations, stays, gone),
@@ -121,15 +123,15 @@ export function checkQueue(
   ];
 }
 
-/** A value that was put, and who took it as far as is known. */
-interface Stay {
+/** The indexes of a value's enqueue and, if known, its dequeue. */
+interface QueueItem {
   readonly put: number;
   readonly take: number | null;
 }
 
 function pairUp(operations: readonly QueueOperation[]): {
   readonly violations: RecipeViolation<QueueRule>[];
-  readonly stays: readonly Stay[];
+  readonly stays: readonly QueueItem[];
 } {
   const violations: RecipeViolation<QueueRule>[] = [];
   const put = new Map<string, number>();
@@ -154,20 +156,23 @@ function pairUp(operations: readonly QueueOperation[]): {
       value,
       reason: isEarly
         ? msg('queue/before-enqueue', ' before it was put')
-        : msg('queue/never-enqueued', ', but nobody put it'),
+        : msg('queue/never-enqueued', ', but it was never enqueued'),
     });
     violations.push({ rule: 'no inventions', ...summary, involved: isEarly ? [from, at] : [at] });
   }
   return { violations, stays: [...put].map(([value, at]) => ({ put: at, take: taken.get(value) ?? null })) };
 }
 
-/** Values that were certainly put, and that nobody is known to have taken; and the dequeues that may have. */
-class Unseen {
-  /** When their enqueues had returned, in order, with these. */
+/**
+ * Values that were enqueued but never seen again, and the dequeues without a response that may have removed
+ * them.
+ */
+class UnseenItems {
+  /** Pairs of (enqueue return time, enqueue index), sorted by time. */
   private readonly puts: readonly (readonly [number, number])[];
   private readonly lostCalls: readonly number[];
 
-  constructor(operations: readonly QueueOperation[], stays: readonly Stay[]) {
+  constructor(operations: readonly QueueOperation[], stays: readonly QueueItem[]) {
     this.puts = stays
       .flatMap(({ put, take }): [number, number][] => {
         const { returnNs } = operations[put] as QueueOperation;
@@ -180,7 +185,10 @@ class Unseen {
       .sort((a, b) => a - b);
   }
 
-  /** The enqueue of one that can't have been gone by `byNs`, of those that had been put before `beforeNs`; null if all can. */
+  /**
+   * Among the values enqueued before `beforeNs`, returns the enqueue of one that cannot have been removed by
+   * `byNs`. Null if all can.
+   */
   left(beforeNs: number, byNs: number): number | null {
     const lost = countWhere(this.lostCalls, (callNs) => callNs <= byNs);
     const left = this.puts[lost];
@@ -188,7 +196,7 @@ class Unseen {
   }
 }
 
-/** How many of a sorted list fit, which are the first ones. */
+/** Binary search for the length of the prefix that satisfies `fits`. */
 function countWhere<Item>(sorted: readonly Item[], fits: (item: Item) => boolean): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
@@ -199,11 +207,14 @@ function countWhere<Item>(sorted: readonly Item[], fits: (item: Item) => boolean
   return low;
 }
 
-/** Going through what was taken in the order it was put: nobody may have been taken whole before somebody put whole before it. */
+/**
+ * Checks FIFO order: if enqueue(a) returned before enqueue(b) was called, dequeue(b) must not return before
+ * dequeue(a) is called.
+ */
 function firstInFirstOut(
   operations: readonly QueueOperation[],
-  stays: readonly Stay[],
-  gone: Unseen,
+  stays: readonly QueueItem[],
+  gone: UnseenItems,
 ): RecipeViolation<typeof orderRule>[] {
   const pairs = stays.flatMap(({ put: from, take: at }) =>
     at === null
@@ -228,7 +239,7 @@ function firstInFirstOut(
     const [one, other] = [operations[first]?.value, later.put.value];
     const end =
       overtaken === null
-        ? msg('queue/not-taken', 'nobody had taken {value}', { value: one ?? null })
+        ? msg('queue/not-taken', '{value} had not been taken', { value: one ?? null })
         : msg('queue/overtaken', '{value} was taken before it', { value: other });
     const summary = msg('queue/out-of-order', '{first} was put before {second}, but {when}{outcome}', {
       first: one ?? null,
@@ -243,13 +254,13 @@ function firstInFirstOut(
 }
 
 /**
- * Nobody finds a queue empty unless there is a moment in the look at which nothing need be in it. Such moments begin where something may have
- * been taken, and end where something has been put.
+ * Checks dequeues that reported an empty queue. Each must overlap an instant at which the queue could be
+ * empty. Such periods begin at a dequeue's call and end at an enqueue's return.
  */
 function foundEmpty(
   operations: readonly QueueOperation[],
-  stays: readonly Stay[],
-  gone: Unseen,
+  stays: readonly QueueItem[],
+  gone: UnseenItems,
 ): RecipeViolation<'not empty'>[] {
   const sure = stays
     .flatMap(({ put, take }) => {
@@ -258,7 +269,7 @@ function foundEmpty(
       return from < until ? [{ put, from, until }] : [];
     })
     .sort((a, b) => a.from - b.from || a.put - b.put);
-  const looks = operations
+  const emptyDequeues = operations
     .flatMap(({ kind, value, callNs, returnNs }, at) =>
       kind === 'dequeue' && value === null && returnNs !== null ? [{ at, callNs, returnNs }] : [],
     )
@@ -266,39 +277,40 @@ function foundEmpty(
   const releases = operations
     .flatMap(({ kind, callNs }) => (kind === 'dequeue' ? [callNs] : []))
     .sort((a, b) => a - b);
-  // The moments are taken from the last to the first, so that each look knows the next one that is free.
-  const moments = [...releases, ...looks.map(({ callNs }) => callNs)].sort((a, b) => a - b);
-  const freeFrom = freeMoments(moments, sure, gone);
-  return looks.flatMap(({ at, callNs, returnNs }) => {
-    const free = freeFrom[countWhere(moments, (ns) => ns < callNs)] ?? Infinity;
+  // The candidate instants. `freeMoments` scans them backwards to find the next one at which the queue could
+  // be empty.
+  const instants = [...releases, ...emptyDequeues.map(({ callNs }) => callNs)].sort((a, b) => a - b);
+  const freeFrom = freeMoments(instants, sure, gone);
+  return emptyDequeues.flatMap(({ at, callNs, returnNs }) => {
+    const free = freeFrom[countWhere(instants, (ns) => ns < callNs)] ?? Infinity;
     if (free <= returnNs) return [];
     const there = sure.filter(({ from, until }) => from < callNs && callNs < until);
     const longest = there.reduce((a, b) => (b.until > a.until ? b : a), there[0] ?? { put: -1, until: 0 });
     const held = longest.put >= 0 ? longest.put : (gone.left(callNs, callNs) as number);
-    const summary = msg('queue/falsely-empty', 'somebody found the queue empty while {value} was in it', {
+    const summary = msg('queue/falsely-empty', 'a client found the queue empty while {value} was in it', {
       value: operations[held]?.value ?? null,
     });
     return [{ rule: 'not empty' as const, ...summary, involved: [held, at] }];
   });
 }
 
-/** For each of the moments the first from there on at which nothing need be in the queue. */
+/** For each instant, returns the first instant at or after it at which the queue could be empty. */
 function freeMoments(
-  moments: readonly number[],
+  instants: readonly number[],
   sure: readonly { readonly from: number; readonly until: number }[],
-  gone: Unseen,
+  gone: UnseenItems,
 ): Float64Array {
   const ends = sure.map(({ until }) => until).sort((a, b) => a - b);
-  const free = new Float64Array(moments.length + 1).fill(Infinity);
-  for (let at = moments.length - 1; at >= 0; at--) {
-    const ns = moments[at] as number;
+  const free = new Float64Array(instants.length + 1).fill(Infinity);
+  for (let at = instants.length - 1; at >= 0; at--) {
+    const ns = instants[at] as number;
     const held = countWhere(sure, ({ from }) => from < ns) - countWhere(ends, (until) => until <= ns);
     free[at] = held === 0 && gone.left(ns, ns) === null ? ns : (free[at + 1] as number);
   }
   return free;
 }
 
-function nothingLost(operations: readonly QueueOperation[], gone: Unseen): RecipeViolation<'nothing lost'>[] {
+function nothingLost(operations: readonly QueueOperation[], gone: UnseenItems): RecipeViolation<'nothing lost'>[] {
   const left = gone.left(Infinity, Infinity);
   if (left === null) return [];
   const summary = msg('queue/item-lost', '{value} was put and never taken', {
@@ -307,12 +319,12 @@ function nothingLost(operations: readonly QueueOperation[], gone: Unseen): Recip
   return [{ rule: 'nothing lost', ...summary, involved: [left] }];
 }
 
-/** What holds for a queue that gives by other rules than who came first, too. */
+/** Drops FIFO violations, leaving the rules that also apply to a priority queue. */
 function withoutOrder(violations: readonly RecipeViolation<QueueRule>[]): RecipeViolation<QueueRule>[] {
   return violations.filter(({ rule }) => rule !== orderRule);
 }
 
-/** That what was put first is taken first, alone. */
+/** Checks only FIFO order. */
 function onlyOrder(operations: readonly QueueOperation[]): RecipeViolation<typeof orderRule>[] {
   return checkQueue(operations, false).flatMap(({ rule, ...found }) =>
     rule === orderRule ? [{ rule, ...found }] : [],
@@ -320,13 +332,13 @@ function onlyOrder(operations: readonly QueueOperation[]): RecipeViolation<typeo
 }
 
 export interface PriorityOperation extends QueueOperation {
-  /** The lower, the sooner. Of a dequeue: that of what it took. */
+  /** Lower values are dequeued first. For a dequeue, the priority of the item that it returned. */
   readonly priority: number;
 }
 
 /**
- * Nothing is taken while something more urgent is in the queue for the whole time of the dequeue, and of the same priority what was put
- * first is taken first.
+ * Checks that no item is dequeued while a higher-priority item is queued for the whole dequeue, and that
+ * equal priorities are FIFO.
  */
 export function checkPriorities(
   operations: readonly PriorityOperation[],
@@ -336,7 +348,7 @@ export function checkPriorities(
 
 function oldestFirst(operations: readonly PriorityOperation[]): RecipeViolation<'first in, first out'>[] {
   const byPriority = new Map<number, number[]>();
-  // Nobody knows which of them took what was never seen again.
+  // A dequeue without a response may have removed an item of any priority.
   const lost = operations.flatMap(({ value, returnNs }, at) =>
     value === null && returnNs === null ? [at] : [],
   );
@@ -358,7 +370,7 @@ function oldestFirst(operations: readonly PriorityOperation[]): RecipeViolation<
 
 function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolation<'most urgent first'>[] {
   const taken = new Map<string, PriorityOperation>();
-  // What a dequeue that nobody heard of took may be gone since its call.
+  // An item may be gone from the time of the first dequeue without a response.
   let lostSinceNs = Infinity;
   for (const operation of operations) {
     if (operation.kind !== 'dequeue') continue;
@@ -392,8 +404,8 @@ function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolat
 }
 
 /**
- * The rules above know no order of all operations, and let some histories pass that have none. This looks for one: exact, but it may run out of
- * steps.
+ * Searches for a linearization of a priority queue. The rules above miss some violations. This check is
+ * exact, but may run out of steps.
  */
 export function searchPriorityQueue(
   operations: readonly PriorityOperation[],
@@ -421,10 +433,10 @@ export function searchPriorityQueue(
     returnSequence: 3,
   };
   const history = drained ? [...all, { ...last, outcome: { status: 'ok', output: null } } as const] : all;
-  return judgeHistory(history, priorityQueueModel, options);
+  return checkAgainstModel(history, priorityQueueModel, options);
 }
 
-/** The state: what is in the queue, in the order in which it was put. */
+/** The state is the queue's content in insertion order. */
 const priorityQueueModel: Model<readonly PriorityOperation[], PriorityOperation, null> = {
   initial: [],
   key: (held) => held.map(({ value, priority }) => JSON.stringify([value, priority])).join(),
@@ -434,7 +446,7 @@ const priorityQueueModel: Model<readonly PriorityOperation[], PriorityOperation,
     if (first === undefined)
       return operation.value === null && operation.returnNs !== null ? held : impossible;
     const next = others.reduce((a, b) => (b.priority < a.priority ? b : a), first);
-    // Nobody heard what a lost one took.
+    // A dequeue without a response matches any item.
     const isRight =
       operation.value === next.value || (operation.value === null && operation.returnNs === null);
     return isRight ? held.filter((each) => each !== next) : impossible;

@@ -1,8 +1,8 @@
 /**
- * What the checkers of recipes share: a record for each kind of history, and the fields that most of their JSON lines have.
+ * Types and field readers shared by the recipe checkers.
  *
- * A `RecipeForm` is all that there is to know of a recipe's checker: its name on the command line, its promise, how its lines are read,
- * and how they are judged. `detcd check`, its help and its reports go by the records alone.
+ * A `RecipeForm` describes one recipe's checker: its command-line name, its guarantee, how to read its JSON
+ * lines and how to check them. `detcd check`, its help and its reports are driven by these records.
  */
 import type { Fields } from '../history/file_reading.ts';
 import type { Operation } from '../history/operation.ts';
@@ -13,44 +13,44 @@ import { type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { summaryOf } from '../history/messages.ts';
 
-export interface JudgedForm {
+export interface FormReport {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
   readonly violations: readonly FormViolation[];
-  /** What else is to be told: something that is counted and no violation. */
+  /** An extra remark for the report, such as a count of events that are not violations. */
   readonly more: StructuredMessage | null;
-  /** Where the form has checks of several names. */
+  /** Set if the form checks several properties. */
   readonly checks?: readonly HistoryCheck[];
 }
 
 interface FormViolation extends StructuredMessage {
-  /** Where the form has checks of several names. */
+  /** Set if the form checks several properties. */
   readonly id?: string;
   readonly details: readonly StructuredMessage[];
-  /** For programs. */
+  /** Machine-readable details. */
   readonly data: unknown;
 }
 
 export interface FormHistory {
   readonly operations: number;
-  readonly judge: (budget: Budget) => JudgedForm;
+  readonly check: (budget: Budget) => FormReport;
 }
 
 export interface RecipeForm extends Property {
-  /** As `--model` and the first line name it. */
+  /** The name used by `--model` and by the file's first line. */
   readonly recipe: string;
-  /** Fields of the first line beside type and recipe. */
+  /** The fields allowed in the first line besides `type` and `recipe`. */
   readonly head: readonly string[];
-  /** Throws HistoryFormatError with line and field. */
+  /** Parses the history. Throws HistoryFormatError, which names the line and the field. */
   readonly read: (head: Fields, lines: readonly Fields[]) => FormHistory;
 }
 
-/** Things that were read, and the lines they stood on. */
+/** Parsed items and their source lines. */
 interface Records<Item> {
   readonly items: readonly Item[];
   readonly lines: readonly Fields[];
 }
 
-/** Those of the lines that have this type, read in their order. */
+/** Parses the lines of one type, in order. */
 export function ofType<Item>(
   lines: readonly Fields[],
   type: string,
@@ -60,13 +60,13 @@ export function ofType<Item>(
   return { items: own.map(read), lines: own };
 }
 
-/** No line may have another type: a mistyped one must not pass as one left out. */
+/** Rejects lines of any other type, so that a typo does not silently drop a line. */
 export function onlyTypes(lines: readonly Fields[], types: readonly string[]): void {
   for (const fields of lines) fields.oneOf('type', types);
 }
 
-/** What a checker of recipes found, with the lines that it is about. */
-export function foundIn(
+/** Attaches the source lines to a recipe checker's violations. */
+export function withSourceLines(
   violations: readonly RecipeViolation[],
   { lines }: Records<unknown>,
 ): readonly FormViolation[] {
@@ -80,15 +80,15 @@ export function foundIn(
   });
 }
 
-export function judged(
+export function formReport(
   violations: readonly FormViolation[],
   more: StructuredMessage | null = null,
-): JudgedForm {
+): FormReport {
   return { verdict: violations.length > 0 ? 'violation' : 'linearizable', violations, more };
 }
 
-/** What a search found, in the same words as for the store. */
-export function judgedBySearch(report: LinearizabilityReport): JudgedForm {
+/** Converts the result of a linearizability search to a `FormReport`. */
+export function reportFromSearch(report: LinearizabilityReport): FormReport {
   const { verdict, violations, explanations, checks } = report;
   const undecided = checks.find(({ status }) => status === 'unknown');
   return {
@@ -102,9 +102,9 @@ export function judgedBySearch(report: LinearizabilityReport): JudgedForm {
   };
 }
 
-// --- fields that many have
+// --- common fields
 
-/** Null where the field is, or is left out. */
+/** Reads an optional time. Returns null if the field is null or absent. */
 export function maybeNs(fields: Fields, name: string): number | null {
   return fields.has(name) ? fields.integer(name) : null;
 }
@@ -115,9 +115,9 @@ export function span(fields: Fields): { readonly callNs: number; readonly return
   return { callNs, returnNs };
 }
 
-/** The items of a list, each read as `read` does. */
+/** Reads a list of strings. */
 export function texts(fields: Fields, name: string): string[] {
-  return fields.list(name, 'a list of texts', (value) => (typeof value === 'string' ? value : null));
+  return fields.list(name, 'a list of strings', (value) => (typeof value === 'string' ? value : null));
 }
 
 export function integers(fields: Fields, name: string): number[] {
@@ -126,7 +126,7 @@ export function integers(fields: Fields, name: string): number[] {
   );
 }
 
-/** Who asked and when: `client`, `call`, `return`. Equal times count as concurrent. */
+/** Reads `client`, `call` and `return`. Equal times count as concurrent. */
 export function timesOf(
   fields: Fields,
   id: number,
@@ -147,26 +147,29 @@ export function timesOf(
   };
 }
 
-/** `ok`, `fail` or `unknown`; left out, it goes by whether there was an answer. */
+/** Reads `status`. Default: `ok` if the line has a `return`, otherwise `unknown`. */
 export function statusOf(fields: Fields): 'ok' | 'fail' | 'unknown' {
   if (fields.has('status')) return fields.oneOf('status', ['ok', 'fail', 'unknown']);
   return fields.has('return') ? 'ok' : 'unknown';
 }
 
-/** When something was asked for and answered; `returnNs` null: nobody heard, it may be at any later time or never. */
+/**
+ * An operation's call and return times. If `returnNs` is null, it may take effect at any later time, or
+ * never.
+ */
 export interface Span {
   readonly callNs: number;
   readonly returnNs: number | null;
 }
 
-/** `a` was over before `b` began. Equal times count as concurrent. */
+/** Whether `a` returned before `b` was called. Equal times count as concurrent. */
 export function isOver(a: Span, b: Span): boolean {
   return a.returnNs !== null && a.returnNs < b.callNs;
 }
 
 /**
- * What a checker of recipes found: a sentence, and positions in its input. `Rule`: all that the checker holds anybody to; the tests have
- * a broken history for each.
+ * A violation found by a recipe checker. `involved` holds indexes into the checker's input. `Rule` is the
+ * union of the checker's rules, and the tests have a violating history for each.
  */
 export interface RecipeViolation<Rule extends string = string> extends StructuredMessage {
   readonly rule: Rule;

@@ -1,72 +1,73 @@
 /**
- * What needs no order: what was put in is there in the end, ids are given once, the sum of all accounts stays the same. Jepsen's suites judge many
- * histories so, also of systems that promise no linearizability.
+ * Checks that need no linearization: added items are present at the end, ids are unique, the total balance is
+ * constant. Jepsen suites use such checks for many systems, including those that do not guarantee
+ * linearizability.
  *
  *     client 1   add(1) |---|   add(2) |---|
- *     client 2                                 read() = #{1} |---|      <- 2 is lost, unless a later read shows it
+ *     client 2                                 read() = #{1} |---|      <- 2 is lost if this read is last
  */
 import type { Call, ObjectOperation } from '../history/operation.ts';
 import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
-import { Wording } from '../linearizability/explanation.ts';
+import { OperationFormatter } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
 import { type HistoryCheck, virtualTime } from '../linearizability/report.ts';
-import { answerOf, describeCall, listOf, outOfBounds } from './collections.ts';
+import { responseOf, describeCall, listOf, outOfBounds } from './collections.ts';
 import { type MessageField, msg, type StructuredMessage, type PendingMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { counted, indented, withRemark } from '../history/messages.ts';
 
-export interface Found {
-  /** The field `operation` is the first of the operations. */
+export interface TallyViolation {
+  /** The message. Its `operation` field is filled with the first of `operations`. */
   readonly text: PendingMessage<'operation'>;
   readonly operations: readonly ObjectOperation[];
 }
 
 export interface Tally extends Property {
   /** Returns a message with the reason if the history cannot be checked. */
-  readonly look: (history: readonly ObjectOperation[]) => readonly Found[] | StructuredMessage;
-  /** It says what must be seen after what: without a common time nobody knows. */
-  readonly isInTime?: boolean;
+  readonly findViolations: (history: readonly ObjectOperation[]) => readonly TallyViolation[] | StructuredMessage;
+  /** True if the check depends on real-time order. Without a common clock it cannot report a violation. */
+  readonly needsRealTime?: boolean;
 }
 
 const setTally: Tally = {
   id: 'object/set',
-  isInTime: true,
+  needsRealTime: true,
   guarantee:
-    'What was added, or seen, is in the last read, and that shows nothing that nobody asked to add, and nothing twice.',
-  look: (history) => {
+    'The last read contains every element that was added or seen before it, no element that was never added, and no duplicates.',
+  findViolations: (history) => {
     const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
     const last = reads.reduce<ObjectOperation | undefined>(
       (a, b) => (a !== undefined && a.callNs > b.callNs ? a : b),
       undefined,
     );
-    if (last === undefined) return msg('object/set-unread', 'nobody read the set');
-    const shown = listOf(answerOf(last));
+    if (last === undefined) return msg('object/set-unread', 'the set was never read');
+    const shown = listOf(responseOf(last));
     const left = new Set(shown.map(dataText));
     const adds = history.filter(({ input }) => input.f === 'add');
-    const asked = new Set(adds.map(({ input }) => dataText(input.value)));
+    const requested = new Set(adds.map(({ input }) => dataText(input.value)));
     const isBefore = ({ returnNs, outcome }: ObjectOperation): boolean =>
       outcome.status === 'ok' && (returnNs ?? Infinity) <= last.callNs;
-    const seen = new Set(reads.filter(isBefore).flatMap((read) => listOf(answerOf(read)).map(dataText)));
+    const seen = new Set(reads.filter(isBefore).flatMap((read) => listOf(responseOf(read)).map(dataText)));
     const lost = adds.filter((add) => {
       const value = dataText(add.input.value);
       return !left.has(value) && (isBefore(add) || seen.has(value));
     });
-    const foreign = [...left].filter((value) => !asked.has(value));
+    const foreign = [...left].filter((value) => !requested.has(value));
     return [
-      ...lost.map((add): Found => ({
+      ...lost.map((add): TallyViolation => ({
         text: (context) => msg('object/element-lost', '{operation}, is missing from the last read', context),
         operations: [add, last],
       })),
-      ...foreign.map((value): Found => ({
+      ...foreign.map((value): TallyViolation => ({
         text: (context) =>
-          msg('object/unexpected-element', '{operation}, shows {value}, which nobody asked to add', {
+          msg('object/unexpected-element', '{operation}, shows {value}, which was never added', {
             ...context,
             value,
           }),
         operations: [last],
       })),
       ...reads.flatMap((read) =>
-        repeated(listOf(answerOf(read))).map((value): Found => ({
+        repeated(listOf(responseOf(read))).map((value): TallyViolation => ({
           text: (context) =>
             msg('object/duplicate-element', '{operation}, shows {value} twice', { ...context, value }),
           operations: [read],
@@ -76,20 +77,20 @@ const setTally: Tally = {
   },
 };
 
-/** A drain takes all that is left, one by one. */
+/** Returns the values that a dequeue or a drain removed. */
 function takenBy(take: ObjectOperation): readonly unknown[] {
-  const answer = answerOf(take) ?? null;
-  return take.input.f === 'drain' ? listOf(answer) : answer === null ? [] : [answer];
+  const response = responseOf(take) ?? null;
+  return take.input.f === 'drain' ? listOf(response) : response === null ? [] : [response];
 }
 
 const totalQueueTally: Tally = {
   id: 'object/total-queue',
-  guarantee: 'In the end all that was put in has come out, as often as it was put in, and nothing else.',
-  look: (history) => {
-    const asked = new Set<string>();
+  guarantee: 'Every enqueued item is eventually dequeued, at least as often as it was enqueued, and no other item is.',
+  findViolations: (history) => {
+    const requested = new Set<string>();
     const taken = new Map<string, number>();
     const takes = history.filter(({ input, outcome }) => input.f !== 'enqueue' && outcome.status === 'ok');
-    for (const { input } of history) if (input.f === 'enqueue') asked.add(dataText(input.value));
+    for (const { input } of history) if (input.f === 'enqueue') requested.add(dataText(input.value));
     for (const value of takes.flatMap(takenBy).map(dataText)) taken.set(value, (taken.get(value) ?? 0) + 1);
     const lost = history.filter(({ input, outcome }) => {
       if (input.f !== 'enqueue' || outcome.status !== 'ok') return false;
@@ -98,17 +99,17 @@ const totalQueueTally: Tally = {
       taken.set(value, left - 1);
       return left <= 0;
     });
-    const foreign = takes.filter((take) => takenBy(take).some((value) => !asked.has(dataText(value))));
-    const isSpilt = history.some(({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown');
-    if (isSpilt && lost.length > 0 && foreign.length === 0)
-      return msg('object/drain-unknown', 'a drain had no answer');
+    const foreign = takes.filter((take) => takenBy(take).some((value) => !requested.has(dataText(value))));
+    const hasUnknownDrain = history.some(({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown');
+    if (hasUnknownDrain && lost.length > 0 && foreign.length === 0)
+      return msg('object/drain-unknown', 'a drain got no response');
     return [
-      ...lost.map((put): Found => ({
+      ...lost.map((put): TallyViolation => ({
         text: (context) => msg('object/item-lost', '{operation}, never came out', context),
         operations: [put],
       })),
-      ...foreign.map((take): Found => ({
-        text: (context) => msg('object/unexpected-item', '{operation}, took what nobody put in', context),
+      ...foreign.map((take): TallyViolation => ({
+        text: (context) => msg('object/unexpected-item', '{operation}, took an item that was never enqueued', context),
         operations: [take],
       })),
     ];
@@ -118,7 +119,7 @@ const totalQueueTally: Tally = {
 const uniqueIdsTally: Tally = {
   id: 'object/unique-ids',
   guarantee: 'No id is given twice.',
-  look: (history) => {
+  findViolations: (history) => {
     const given = new Map<string, ObjectOperation>();
     return history.flatMap((operation) => {
       const { outcome } = operation;
@@ -131,7 +132,7 @@ const uniqueIdsTally: Tally = {
         : [
             {
               text: (context) =>
-                msg('object/duplicate-id', '{operation}, was given an id that somebody had', context),
+                msg('object/duplicate-id', '{operation}, got an id that was already issued', context),
               operations: [operation, before],
             },
           ];
@@ -141,20 +142,20 @@ const uniqueIdsTally: Tally = {
 
 const counterBoundsTally: Tally = {
   id: 'object/counter-bounds',
-  isInTime: true,
+  needsRealTime: true,
   guarantee:
     'A read lies between what had certainly been added when it began and what may have been when it returned.',
-  look: (history) => {
+  findViolations: (history) => {
     const done = history.filter(({ outcome }) => outcome.status !== 'fail');
     const odd = done.filter(
-      (each) => each.input.f === 'read' && !['number', 'undefined'].includes(typeof answerOf(each)),
+      (each) => each.input.f === 'read' && !['number', 'undefined'].includes(typeof responseOf(each)),
     );
     return [
-      ...odd.map((read): Found => ({
+      ...odd.map((read): TallyViolation => ({
         text: (context) => msg('object/not-a-number', '{operation}, shows no number', context),
         operations: [read],
       })),
-      ...outOfBounds(done, 0).map(({ read, least, most }): Found => ({
+      ...outOfBounds(done, 0).map(({ read, least, most }): TallyViolation => ({
         text: (context) =>
           msg('object/counter-out-of-bounds', '{operation}, and all that was added by then is {expected}', {
             ...context,
@@ -170,15 +171,18 @@ function rangeText(least: number, most: number): MessageField {
   return least === most ? least : msg('object/range', '{least} to {most}', { least, most });
 }
 
-/** So many sums that adds without an answer can make are told one by one; of more only the bounds. */
+/**
+ * The maximum number of possible sums to enumerate for adds without a response. Beyond it, only the bounds
+ * are checked.
+ */
 const sumsMax = 4096;
 
 const eventualCounterTally: Tally = {
   id: 'object/eventual-counter',
-  guarantee: 'In the end everybody reads the sum of all that was added.',
-  look: (history) => {
+  guarantee: 'Every final read returns the sum of all adds.',
+  findViolations: (history) => {
     const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
-    if (reads.length === 0) return msg('object/counter-unread', 'nobody read the counter');
+    if (reads.length === 0) return msg('object/counter-unread', 'the counter was never read');
     const addsOf = (status: string): number[] =>
       history.flatMap(({ input, outcome }) =>
         input.f === 'add' && outcome.status === status ? [Number(input.value ?? 1)] : [],
@@ -191,7 +195,7 @@ const eventualCounterTally: Tally = {
     let sums = new Set([sum]);
     for (const add of unknown)
       if (add !== 0 && sums.size <= sumsMax) sums = new Set([...sums].flatMap((each) => [each, each + add]));
-    return reads.flatMap((read): Found[] => {
+    return reads.flatMap((read): TallyViolation[] => {
       const shown = Number((read.outcome as { readonly output?: unknown }).output);
       const isRight = sums.size > sumsMax ? shown >= least && shown <= most : sums.has(shown);
       const expected = rangeText(least, most);
@@ -214,24 +218,24 @@ const eventualCounterTally: Tally = {
 const bankTally: Tally = {
   id: 'object/bank',
   guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
-  look: (history) => {
+  findViolations: (history) => {
     const reads = history.flatMap((operation) => {
       const { input, outcome } = operation;
       if (input.f !== 'read' || outcome.status !== 'ok') return [];
       const shown: unknown = outcome.output;
-      const told: unknown[] = shown instanceof Map ? [...shown.values()] : Object.values(shown ?? {});
-      const balances = told.map(Number);
+      const reported: unknown[] = shown instanceof Map ? [...shown.values()] : Object.values(shown ?? {});
+      const balances = reported.map(Number);
       return [
         {
           operation,
           sum: balances.reduce((a, b) => a + b, 0),
           isBelow: balances.some((balance) => balance < 0),
-          isEmpty: told.includes(null),
+          isEmpty: reported.includes(null),
         },
       ];
     });
-    if (reads.length === 0) return msg('object/accounts-unread', 'nobody read the accounts');
-    // The history does not say what the sum is: what most reads show.
+    if (reads.length === 0) return msg('object/accounts-unread', 'the accounts were never read');
+    // The history does not record the total, so use the most common one.
     const votes = new Map<number, number>();
     for (const { sum } of reads) votes.set(sum, (votes.get(sum) ?? 0) + 1);
     const usual = reads.reduce((a, b) => ((votes.get(b.sum) ?? 0) > (votes.get(a.sum) ?? 0) ? b : a));
@@ -242,7 +246,7 @@ const bankTally: Tally = {
               text: (context) =>
                 msg('object/missing-balance', '{operation}, shows an account without a balance', context),
               operations: [operation],
-            } satisfies Found,
+            } satisfies TallyViolation,
           ]
         : []),
       ...(sum === usual.sum
@@ -256,7 +260,7 @@ const bankTally: Tally = {
                   expected: usual.sum,
                 }),
               operations: [operation, usual.operation],
-            } satisfies Found,
+            } satisfies TallyViolation,
           ]),
       ...(isBelow
         ? [
@@ -264,7 +268,7 @@ const bankTally: Tally = {
               text: (context) =>
                 msg('object/negative-balance', '{operation}, shows an account below zero', context),
               operations: [operation],
-            } satisfies Found,
+            } satisfies TallyViolation,
           ]
         : []),
     ]);
@@ -278,11 +282,14 @@ function repeated(values: readonly unknown[]): string[] {
 
 const violationsMax = 10;
 
-/** Each of several objects by itself. What can't be told of one can't be told of all, unless another is wrong. */
-function lookAtEach(
+/**
+ * Checks each object separately. Returns all violations, or else the reason why some object could not be
+ * checked.
+ */
+function checkEachObject(
   history: readonly ObjectOperation[],
-  look: Tally['look'],
-): readonly Found[] | StructuredMessage {
+  findViolations: Tally['findViolations'],
+): readonly TallyViolation[] | StructuredMessage {
   const parts = new Map<string, ObjectOperation[]>();
   for (const operation of history) {
     const { key = '' } = operation.input;
@@ -290,22 +297,22 @@ function lookAtEach(
     if (part === undefined) parts.set(key, [operation]);
     else part.push(operation);
   }
-  const all = [...parts.values()].map(look);
+  const all = [...parts.values()].map(findViolations);
   const found = all.flatMap((each) => ('messageId' in each ? [] : each));
   return found.length > 0 ? found : (all.find((each) => 'messageId' in each) ?? found);
 }
 
-export function judgeBy(
+export function checkWithTally(
   tally: Tally,
 ): (history: readonly ObjectOperation[], options: CheckOptions) => LinearizabilityReport {
-  const { id, guarantee, look, isInTime = false } = tally;
+  const { id, guarantee, findViolations, needsRealTime = false } = tally;
   return (history, { time = virtualTime, describe = describeCall, isTimeless = false }) => {
-    const all = lookAtEach(history, look);
-    const isOpen = isInTime && isTimeless && ('messageId' in all || all.length > 0);
+    const all = checkEachObject(history, findViolations);
+    const isOpen = needsRealTime && isTimeless && ('messageId' in all || all.length > 0);
     const found = isOpen
       ? msg('history/no-common-clock', 'nothing is known of the time between processes')
       : all;
-    const wording = new Wording(
+    const formatter = new OperationFormatter(
       fullModel<null, Call, unknown>({ initial: null, step: () => null, describe }),
       time,
     );
@@ -325,8 +332,8 @@ export function judgeBy(
       violations: violations.map(({ text, operations }) => ({
         id,
         atNs: operations[0]?.returnNs ?? 0,
-        ...text({ operation: wording.withTimes(operations[0] as ObjectOperation) }),
-        details: operations.slice(1).map((each) => indented(wording.withTimes(each))),
+        ...text({ operation: formatter.withTimes(operations[0] as ObjectOperation) }),
+        details: operations.slice(1).map((each) => indented(formatter.withTimes(each))),
         operations: operations.map((each) => each.id),
         evidence: [],
       })),
@@ -336,12 +343,12 @@ export function judgeBy(
   };
 }
 
-/** By the names that histories have for them. */
+/** Checkers by model name. */
 export const tallies = {
-  set: judgeBy(setTally),
-  'total-queue': judgeBy(totalQueueTally),
-  'unique-ids': judgeBy(uniqueIdsTally),
-  bank: judgeBy(bankTally),
-  'counter-bounds': judgeBy(counterBoundsTally),
-  'eventual-counter': judgeBy(eventualCounterTally),
+  set: checkWithTally(setTally),
+  'total-queue': checkWithTally(totalQueueTally),
+  'unique-ids': checkWithTally(uniqueIdsTally),
+  bank: checkWithTally(bankTally),
+  'counter-bounds': checkWithTally(counterBoundsTally),
+  'eventual-counter': checkWithTally(eventualCounterTally),
 } as const;

@@ -1,32 +1,34 @@
 /**
- * Cycles in the graph of dependencies: whether there is one, and the smallest.
+ * Detects cycles in the dependency graph and finds the shortest one.
  *
- * Whether there is one takes a single walk (strongly connected components: Tarjan 1972), whatever the size of the history. Snapshot isolation
- * forbids only cycles in which no two transactions in a row missed something (Fekete et al. 2005). To find these each transaction is two
- * nodes, its start and its commit: who missed a write had started before that was committed, every other edge leads from a commit to a start.
+ * Detection is a single pass over strongly connected components (Tarjan 1972). Snapshot isolation forbids
+ * only cycles without two consecutive rw edges (Fekete et al. 2005). To find those, each transaction becomes
+ * two nodes, its start and its commit. An rw edge leads from a start to a commit, and every other edge from a
+ * commit to a start.
  *
- *     T1 -rw-> T2 -rw-> T1    start 1 -> commit 2, start 2 -> commit 1: no way back, allowed
+ *     T1 -rw-> T2 -rw-> T1    start 1 -> commit 2, start 2 -> commit 1: no cycle, allowed
  *     T1 -rw-> T2 -wr-> T1    start 1 -> commit 2 -> start 1: forbidden
  *
- * Real time is a chain of moments, one for each answer: it comes before all that were called after it. So is the order of each process.
+ * Real-time order is encoded as a chain of time nodes, one per response. Each precedes all transactions
+ * called after it. Process order is encoded the same way, with one chain per process.
  *
- * The smallest cycle is sought from where one of its edges ends back to where that begins: first the cycles of two transactions, then of
- * three, then all.
+ * The shortest cycle is found by a search from an edge's target back to its source: first for cycles of two
+ * transactions, then of three, then of any length.
  */
 import type { Transaction } from '../history/operation.ts';
 import { type Dependencies, process, realtime, rw } from './dependencies.ts';
 
-/** Which cycles count. */
+/** Selects the cycles to look for. */
 export interface Rule {
-  /** Kinds of edges, as bits. */
+  /** The allowed edge kinds, as a bit mask. */
   readonly edges: number;
-  /** Only those in which no two transactions in a row missed something. */
+  /** If true, only cycles without two consecutive rw edges count. */
   readonly isApart: boolean;
 }
 
 /**
- * One step of a cycle: an edge of the graph, or an order, as the negative of its bit. `joined`: the second edge where there is a joint between,
- * else -1.
+ * One step of a cycle. `edge` is an edge index, or the negated bit of an order (`process` or `realtime`).
+ * `joined` is the second edge if the step passes through a joint, and -1 otherwise.
  */
 export interface Link {
   readonly from: number;
@@ -35,16 +37,18 @@ export interface Link {
   readonly joined: number;
 }
 
-/** Edges that one search looks at before it is content with the smallest cycle so far: less than a second. */
+/**
+ * How many edges a search visits before it settles for the shortest cycle so far. Takes less than a second.
+ */
 const searchStepsMax = 20_000_000;
 
 export class Cycles {
   private readonly graph: Dependencies;
-  /** Edges and transactions, in the order of their calls, that can be in a cycle. */
+  /** The edges and the transactions (in call order) that can be part of a cycle. */
   private edges: Int32Array;
   private called: Int32Array;
 
-  /** `widest` allows every edge of the other rules. */
+  /** `widest` must allow every edge that any later rule allows. */
   constructor(graph: Dependencies, widest: Rule) {
     this.graph = graph;
     const { from, to, committed, timeline } = graph;
@@ -60,8 +64,8 @@ export class Cycles {
   }
 
   /**
-   * The component of each node, and behind them that of each commit if these are apart from the starts; -1: it is in no cycle. Null: there is no
-   * cycle.
+   * Returns each node's component, or -1 for a node on no cycle. If `isApart`, the commit nodes follow the
+   * start nodes. Returns null if there is no cycle.
    */
   componentsOf({ edges: allowed, isApart }: Rule): Int32Array | null {
     if (this.called.length === 0) return null;
@@ -73,16 +77,16 @@ export class Cycles {
       if ((own & ~allowed) !== 0) continue;
       const [source, target] = [from[edge] as number, to[edge] as number];
       const isMissed = (own & rw) !== 0;
-      // A joint is no transaction, and has no commit.
+      // A joint is not a transaction, so it has no commit node.
       ends.push(isMissed ? source : source + commits);
       ends.push(isMissed && target < transactions.length ? target + commits : target);
     }
     if (isApart) for (const at of this.called) ends.push(at, at + commits);
     const count = nodes + commits;
-    const moments = this.addMoments(ends, commits, count, allowed);
-    const component = stronglyConnected(count + moments, ends);
-    // Moments and joints make no cycle alone, and none with a single transaction.
-    const sizes = new Int32Array(count + moments);
+    const timeNodes = this.addTimeNodes(ends, commits, count, allowed);
+    const component = stronglyConnected(count + timeNodes, ends);
+    // Count only transaction nodes. Time nodes and joints form no cycle alone or with a single transaction.
+    const sizes = new Int32Array(count + timeNodes);
     const grow = (node: number): void => {
       const own = component[node] as number;
       sizes[own] = (sizes[own] as number) + 1;
@@ -95,25 +99,25 @@ export class Cycles {
     return component.subarray(0, count).map((own) => ((sizes[own] as number) > 1 ? own : -1));
   }
 
-  /** Of real time, or else of each process. Returns how many. */
-  private addMoments(ends: number[], commits: number, first: number, allowed: number): number {
+  /** Adds the time nodes for real-time order, or else for process order. Returns their count. */
+  private addTimeNodes(ends: number[], commits: number, first: number, allowed: number): number {
     if ((allowed & (realtime | process)) === 0) return 0;
     const { committed, timeline, transactions } = this.graph;
     const isIn = new Uint8Array(committed.length);
     for (const at of this.called) isIn[at] = 1;
-    /** The last moment of each process; in real time all are one. */
+    /** The latest time node of each process. For real time, all processes share one chain. */
     const last = new Map<number, number>();
     let next = first;
     for (const event of timeline.events) {
       const at = event < 0 ? ~event : event;
       if (isIn[at] === 0) continue;
       const line = (allowed & realtime) === 0 ? (transactions[at] as Transaction).process : 0;
-      const moment = last.get(line);
+      const timeNode = last.get(line);
       if (event >= 0) {
-        if (moment !== undefined) ends.push(moment, at);
+        if (timeNode !== undefined) ends.push(timeNode, at);
         continue;
       }
-      if (moment !== undefined) ends.push(moment, next);
+      if (timeNode !== undefined) ends.push(timeNode, next);
       ends.push(at + commits, next);
       last.set(line, next++);
     }
@@ -121,14 +125,14 @@ export class Cycles {
   }
 
   /**
-   * The smallest cycle that has an edge of a kind in `closing`, and right behind it one of a kind in `first`. Null: there is none, or none was
-   * found in time.
+   * Returns the shortest cycle with an edge of a kind in `closing`, directly followed by one of a kind in
+   * `first`. Returns null if none is found within the step limit.
    */
   smallest(rule: Rule, closing: number, first = ~0): Link[] | null {
     const component = this.componentsOf(rule);
     if (component === null) return null;
     const search = new Search(this.graph, this.edges, this.called, rule, component);
-    // Whether the closing edge is one that missed something says what may come behind it.
+    // Search separately for rw and non-rw closing edges, because the kind determines which edge may follow.
     const hunts = (rule.isApart ? [closing & rw, closing & ~rw] : [closing]).filter((kinds) => kinds !== 0);
     for (const limit of [2, 3, Infinity]) {
       let best: Link[] | null = null;
@@ -147,7 +151,9 @@ export class Cycles {
   }
 }
 
-/** The edges of each node, one behind the other: those of node n are `edges[start[n]]` to `edges[start[n + 1] - 1]`. */
+/**
+ * Adjacency lists in compressed form: node n has the edges `edges[start[n]]` to `edges[start[n + 1] - 1]`.
+ */
 interface Grouped {
   readonly start: Int32Array;
   readonly edges: Int32Array;
@@ -171,7 +177,10 @@ function grouped(nodes: number, edges: ArrayLike<number>, nodeOf: (edge: number)
   return { start, edges: sorted };
 }
 
-/** Tarjan's algorithm without recursion. `ends`: source and target of each edge. Returns a number for each node's component. */
+/**
+ * Tarjan's algorithm without recursion. `ends`: source and target of each edge. Returns a number for each
+ * node's component.
+ */
 function stronglyConnected(nodes: number, ends: readonly number[]): Int32Array {
   const targets = new Int32Array(ends.length / 2);
   const { start, edges } = grouped(
@@ -181,7 +190,7 @@ function stronglyConnected(nodes: number, ends: readonly number[]): Int32Array {
   );
   for (let at = 0; at < edges.length; at++) targets[at] = ends[2 * (edges[at] as number) + 1] as number;
   const component = new Int32Array(nodes).fill(-1);
-  /** When a node was reached, from 1; 0: not yet. Then the earliest that it leads back to. */
+  /** Tarjan's lowlink: the earliest discovery index (from 1) that a node leads back to. 0 if unvisited. */
   const low = new Int32Array(nodes);
   const next = start.slice();
   const [path, open] = [new Int32Array(nodes), new Int32Array(nodes)];
@@ -219,8 +228,11 @@ function stronglyConnected(nodes: number, ends: readonly number[]): Int32Array {
   return component;
 }
 
-/** Of edges between any things, none from one to itself: the shortest way round from the first that is on one. Null: there is none. */
-export function roundOf<Edge extends { readonly from: unknown; readonly to: unknown }>(
+/**
+ * Finds a cycle in an arbitrary graph without self-loops: the shortest one through the source of the first
+ * edge that lies on a cycle. Returns null if the graph is acyclic.
+ */
+export function findCycle<Edge extends { readonly from: unknown; readonly to: unknown }>(
   all: readonly Edge[],
 ): Edge[] | null {
   const nodes = new Map<unknown, number>();
@@ -250,38 +262,53 @@ export function roundOf<Edge extends { readonly from: unknown; readonly to: unkn
   return round.reverse().map((edge) => all[edge] as Edge);
 }
 
-/** Walks from where an edge ends to where it begins: breadth first, so that the first way round is the shortest. */
+/**
+ * A breadth-first search from an edge's target back to its source, which finds the shortest cycle through
+ * that edge.
+ */
 class Search {
-  /** Edges looked at. */
+  /** The number of edges visited. */
   steps = 0;
   private readonly graph: Dependencies;
   private readonly rule: Rule;
   private readonly component: Int32Array;
   private readonly out: Grouped;
   private readonly into: Grouped;
-  /** What is marked with the number of this walk was marked in it. */
+  /** The number of the current walk. Marks store this number, so they need no clearing between walks. */
   private walk = 0;
   private home = 0;
-  /** By transaction: the edges that lead from it to where the walk began, and the walk. */
+  /**
+   * Per transaction: the walk in which it can close the cycle, and the edges that lead from it to the walk's
+   * start.
+   */
   private readonly closes: Int32Array;
   private readonly closingEdge: Int32Array;
   private readonly closingJoined: Int32Array;
-  /** Of those the one of each process that was called last; in real time all are one. */
+  /**
+   * For each process, the last-called transaction that can close the cycle. For real time, all processes
+   * count as one.
+   */
   private readonly latest = new Map<number, number>();
-  /** The closing edge missed something, and these must be apart. */
+  /** True if the closing edge is an rw edge and rw edges must not be consecutive. */
   private isMissed = false;
-  /** By place: twice the node, and one more if it was reached over something missed and these must be apart. */
+  /**
+   * Visited marks, indexed by place. A place is 2 * node, plus 1 if the node was reached over an rw edge and
+   * `isApart` applies.
+   */
   private readonly seen: Int32Array;
-  /** Places in the order in which they were reached, each with the entry it was reached from and the edges between. */
+  /** The BFS queue: each place, with its parent entry and the edges that led to it. */
   private readonly places: Int32Array;
   private readonly parents: Int32Array;
   private readonly edges: Int32Array;
   private readonly joined: Int32Array;
   private count = 0;
-  /** The transactions of each process, or all, in the order of their calls, and from which on they have been reached. */
+  /**
+   * The transactions of each process (or of all) in call order, and the index from which they have been
+   * visited.
+   */
   private readonly lines = new Map<number, number[]>();
   private readonly reached = new Map<number, number>();
-  /** The order that counts, if any. */
+  /** The order that counts as an edge: `realtime`, `process` or 0. */
   private readonly order: number;
 
   constructor(graph: Dependencies, edges: Int32Array, called: Int32Array, rule: Rule, component: Int32Array) {
@@ -308,7 +335,10 @@ class Search {
     return this.order === process ? (this.graph.transactions[at] as Transaction).process : 0;
   }
 
-  /** The smallest cycle, of `limit` transactions at most, with an edge of a kind in `closing` that ends here. */
+  /**
+   * Returns the shortest cycle of at most `limit` transactions that enters `at` over an edge of a kind in
+   * `closing`.
+   */
   from(at: number, closing: number, first: number, limit: number): Link[] | null {
     this.isMissed = this.rule.isApart && (closing & rw) !== 0;
     this.home = this.component[this.isMissed ? at + this.graph.nodes : at] as number;
@@ -322,7 +352,7 @@ class Search {
     let head = 0;
     for (let length = 2; length <= limit && head < this.count; length++) {
       for (const end = this.count; head < end; head++) {
-        if (this.goOn(head, length === 2 ? first : ~0, length < limit, limit > 3)) return this.cycle(at);
+        if (this.expand(head, length === 2 ? first : ~0, length < limit, limit > 3)) return this.cycle(at);
       }
     }
     return null;
@@ -358,8 +388,8 @@ class Search {
     }
   }
 
-  /** Reaches all that comes next to an entry of the queue; true: a cycle is closed, by the last entry. */
-  private goOn(head: number, first: number, mayGoOn: boolean, isWide: boolean): boolean {
+  /** Expands one queue entry. Returns true if the newest entry closes a cycle. */
+  private expand(head: number, first: number, mayContinue: boolean, isWide: boolean): boolean {
     const { to, kind, transactions } = this.graph;
     const { start, edges } = this.out;
     const place = this.places[head] as number;
@@ -372,34 +402,35 @@ class Search {
       if ((own & first) === 0 || (isMissed && (place & 1) === 1)) continue;
       const target = to[edge] as number;
       if (target < transactions.length) {
-        if (this.reach(target, isMissed, head, edge, -1, mayGoOn)) return true;
+        if (this.reach(target, isMissed, head, edge, -1, mayContinue)) return true;
       } else if (this.seen[2 * target] !== this.walk) {
         this.seen[2 * target] = this.walk;
         for (let j = start[target] as number; j < (start[target + 1] as number); j++) {
           this.steps++;
           const next = edges[j] as number;
-          if (this.reach(to[next] as number, true, head, edge, next, mayGoOn)) return true;
+          if (this.reach(to[next] as number, true, head, edge, next, mayContinue)) return true;
         }
       }
     }
-    return (first & this.order) !== 0 && this.goOnInTime(head, at, mayGoOn && isWide);
+    return (first & this.order) !== 0 && this.expandInOrder(head, at, mayContinue && isWide);
   }
 
   /**
-   * All that were called after the answer come next. In the search for the smallest cycles it is enough to see whether one of them closes it:
-   * these are found from the edge behind the order.
+   * Follows order edges, which lead to every transaction called after `at` returned. For short cycles it is
+   * enough to test whether one of those closes the cycle. The others are found when the search starts from
+   * the next edge.
    */
-  private goOnInTime(head: number, at: number, isWide: boolean): boolean {
+  private expandInOrder(head: number, at: number, isWide: boolean): boolean {
     const { callRank, returnRank } = this.graph.timeline;
-    const answered = returnRank[at] as number;
+    const returnedAt = returnRank[at] as number;
     const line = this.lineOf(at);
     const latest = this.latest.get(line);
-    const isClosed = latest !== undefined && (callRank[latest] as number) > answered;
+    const isClosed = latest !== undefined && (callRank[latest] as number) > returnedAt;
     if (isClosed && this.reach(latest, false, head, -this.order, -1, true)) return true;
     if (!isWide) return false;
     const all = this.lines.get(line) as number[];
     let reached = this.reached.get(line) ?? all.length;
-    while (reached > 0 && (callRank[all[reached - 1] as number] as number) > answered) {
+    while (reached > 0 && (callRank[all[reached - 1] as number] as number) > returnedAt) {
       this.steps++;
       if (this.reach(all[--reached] as number, false, head, -this.order, -1, true)) return true;
     }
@@ -413,14 +444,14 @@ class Search {
     parent: number,
     edge: number,
     joined: number,
-    mayGoOn: boolean,
+    mayContinue: boolean,
   ): boolean {
     const isBehind = isMissed && this.rule.isApart;
     const place = 2 * at + (isBehind ? 1 : 0);
     if (this.seen[2 * at] === this.walk || this.seen[place] === this.walk) return false;
     if (this.component[isBehind ? at + this.graph.nodes : at] !== this.home) return false;
     const isClosed = this.closes[at] === this.walk && !(this.isMissed && isBehind);
-    if (!isClosed && !mayGoOn) return false;
+    if (!isClosed && !mayContinue) return false;
     this.seen[place] = this.walk;
     this.places[this.count] = place;
     this.parents[this.count] = parent;
@@ -429,7 +460,10 @@ class Search {
     return isClosed;
   }
 
-  /** From the last entry back to where the walk began. Null: it comes by one transaction twice, and falls into smaller ones of other kinds. */
+  /**
+   * Rebuilds the cycle from the newest entry. Returns null if it visits a transaction twice, because it then
+   * splits into shorter cycles of other kinds.
+   */
   private cycle(at: number): Link[] | null {
     let entry = this.count - 1;
     const end = (this.places[entry] as number) >> 1;

@@ -1,40 +1,44 @@
 /**
- * Which transaction must have come before which other: the graph that all isolation levels are defined by (Adya 1999).
+ * The transaction dependency graph, on which all isolation levels are defined (Adya 1999).
  *
- *     ww   T2 overwrote, or appended behind, what T1 had written             T1 -> T2
- *     wr   T2 read what T1 had written                                       T1 -> T2
+ *     ww   T2 overwrote, or appended after, T1's write                       T1 -> T2
+ *     wr   T2 read T1's write                                                T1 -> T2
  *     rw   T1 read a version, and T2 wrote the next one: T1 missed it        T1 -> T2
- *     process, real time: T1 was answered before T2 was called, by the same process or by any
+ *     process, real time: T1 returned before T2 was called, by the same process or by any
  *
- * A cycle is a contradiction; which kinds of edges it needs says which level forbids it (levels.ts). Edges are columns of numbers: there are a
- * few for each transaction. Where many have missed what many others wrote (nobody knows in which order), a joint stands between them: an edge
- * from each reader, an edge to each writer. Processes and real time need no edges: they are orders of calls and returns (cycles.ts).
+ * A cycle is an anomaly, and its edge kinds determine which levels forbid it (levels.ts). Edges are stored as
+ * columns of numbers. If many readers missed many unordered writes, a joint node avoids a quadratic number of
+ * edges: each reader has an edge to it, and it has an edge to each writer. Process and real-time order are
+ * derived from the timeline instead of being stored (cycles.ts).
  */
 import { type Timeline, timelineOf, type Transaction, type Value } from '../history/operation.ts';
 
-/** What an edge is made of, as bits. */
+/** Edge kinds, as bits. */
 export const ww = 1;
 export const wr = 2;
 export const rw = 4;
-/** Of edges: versions are in this order because of when transactions ran. */
+/** Marks an edge whose version order was inferred from process order or real time. */
 export const process = 8;
 export const realtime = 16;
-/** Such a conclusion holds only where everybody sees all that was committed before. */
+/** Marks an inferred edge that holds only if transactions see everything committed before them. */
 export const concluded = 32;
-/** One of the two had no answer, and took effect because it was seen: that holds only where nothing is seen that is taken back. */
+/**
+ * Marks an edge to or from a transaction without a response, presumed committed because its write was read.
+ * The edge holds only at levels that forbid aborted reads.
+ */
 export const presumed = 64;
 
 export class Dependencies {
   readonly transactions: readonly Transaction[];
   readonly timeline: Timeline;
-  /** Whether it certainly took effect: it was answered, or somebody saw what it wrote. */
+  /** 1 if the transaction certainly committed: it got a response, or one of its writes was read. */
   readonly committed: Uint8Array;
-  /** Transactions, then joints. */
+  /** The number of nodes: transactions first, then joints. */
   nodes: number;
   readonly from: number[] = [];
   readonly to: number[] = [];
   readonly kind: number[] = [];
-  /** What the edge is about: the key, what was seen (or written first), and what came behind it. */
+  /** Per edge: the key, the version read (or written first), and the version that followed. */
   readonly key: string[] = [];
   readonly before: (Value | undefined)[] = [];
   readonly after: (Value | undefined)[] = [];
@@ -57,7 +61,7 @@ export class Dependencies {
     this.after.push(after);
   }
 
-  /** Every reader saw `seen` and missed what each of the writers wrote behind it. */
+  /** Adds rw edges: each reader saw `seen` and missed each writer's later version. */
   addMissed(
     readers: readonly number[],
     writers: readonly Written[],

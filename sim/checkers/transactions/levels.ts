@@ -1,16 +1,19 @@
 /**
- * Which isolation level a history of transactions keeps, and what breaks the others.
+ * Determines which isolation levels a history of transactions satisfies, and which anomalies violate the
+ * others.
  *
- * A level is what it forbids (Adya 1999): each kind of cycle among transactions breaks one level, and with it all that promise more.
+ * A level is defined by the anomalies it forbids (Adya 1999). An anomaly violates one level and all stronger
+ * ones.
  *
  *     read uncommitted     no G0: a cycle of ww
- *     read committed       no G1c: a cycle of ww and wr; nothing read that was taken back (G1a) or not yet whole (G1b)
- *     snapshot isolation   no G-single: one rw, the rest ww and wr; no G-nonadjacent: several rw, never two in a row
- *     repeatable read      no G2-item: any number of rw. As there are no predicates here, it falls with serializable
+ *     read committed       no G1c: a cycle of ww and wr; no aborted (G1a) or intermediate (G1b) reads
+ *     snapshot isolation   no G-single: one rw, the rest ww and wr; no G-nonadjacent: several rw, apart
+ *     repeatable read      no G2-item: any number of rw. Without predicates, the same cycles as serializable
  *     serializable         no cycle at all
  *
- * Each comes in three strengths: in any order, in the order of each process ("strong session"), and in real time ("strong"; strong serializable
- * is called strict). A cycle that needs such an order is named G-single-process, G-single-realtime, and so on.
+ * Each level has three strengths: any order, process order ("strong session") and real time ("strong").
+ * Strong serializable is called strict serializable. A cycle that needs such an order is named
+ * G-single-process, G-single-realtime, and so on.
  */
 import type { HistoryCheck, TimeText } from '../linearizability/report.ts';
 import { Cycles, type Link, type Rule } from './cycles.ts';
@@ -22,10 +25,13 @@ import { counted, groupedCount, joined, withSuffix } from '../history/messages.t
 
 interface Isolation {
   readonly name: string;
-  /** By what is forbidden; those of one rank can't be compared. */
+  /** Higher ranks forbid more. Levels of equal rank are incomparable. */
   readonly rank: number;
   readonly rule: Rule;
-  /** Each of its cycles that no weaker level forbids has an edge of such a kind, and one of the kinds `first` behind it. */
+  /**
+   * Every cycle that only this level forbids has an edge of a kind in `closing`, followed by one of a kind in
+   * `first`.
+   */
   readonly closing: number;
   readonly first: number;
 }
@@ -74,26 +80,26 @@ const levels: readonly Level[] = [
   { name: 'repeatable read', isolation: 'repeatable read', rank: 2, strength: 0 },
 ];
 
-/** From the weakest, without regard to order, to strict serializable. */
+/** The names of all isolation levels, grouped by strength. */
 export const levelNames: readonly string[] = levels.map(({ name }) => name);
 
-/** Whether all that keep `a` keep `b`. */
+/** Whether every history that satisfies `a` also satisfies `b`. */
 function implies(a: Level, b: Level): boolean {
   return a.strength >= b.strength && (a.rank > b.rank || a.isolation === b.isolation);
 }
 
-/** Whether a history that breaks one of the levels `broken` thereby breaks this one. */
+/** Whether violating any of the `broken` levels also violates the level `name`. */
 export function isBroken(name: string, broken: readonly string[]): boolean {
   const level = levels.find((each) => each.name === name) as Level;
   return levels.some((each) => broken.includes(each.name) && implies(level, each));
 }
 
-/** The weakest levels that a misread breaks. */
+/** The weakest levels that each non-cycle anomaly violates. */
 const misreads: Readonly<Record<Misread, readonly string[]>> = {
   'cyclic versions': ['read uncommitted'],
   'duplicate elements': ['read uncommitted'],
   'garbage read': ['read uncommitted'],
-  'cyclic versions with an unanswered write': ['read committed'],
+  'cyclic versions with an indeterminate write': ['read committed'],
   'future read': ['read committed'],
   G1a: ['read committed'],
   G1b: ['read committed'],
@@ -105,17 +111,17 @@ const misreads: Readonly<Record<Misread, readonly string[]>> = {
 };
 
 export interface Anomaly extends StructuredMessage {
-  /** As the field names it: G-single, lost update. */
+  /** The name used in the literature, such as G-single or lost update. */
   readonly name: string;
   /** The weakest levels that forbid it. */
   readonly breaks: readonly string[];
   /** Positions in the input. */
   readonly transactions: readonly number[];
-  /** Of a cycle. */
+  /** A diagram of the cycle. Null for other anomalies. */
   readonly picture: Picture | null;
 }
 
-/** Transactions and what leads from one to the next, round to the first. */
+/** A cycle of transactions, with the edge from each to the next. */
 export interface Picture {
   readonly nodes: readonly { readonly name: string; readonly text: string }[];
   readonly edges: readonly {
@@ -127,23 +133,27 @@ export interface Picture {
 }
 
 export interface TransactionReport {
-  /** The strongest levels that nothing speaks against. */
+  /** The strongest levels with no violation found. */
   readonly holds: readonly string[];
   /** The weakest levels that are broken. */
   readonly broken: readonly string[];
   /** One of each kind, those that break the weakest levels first. */
   readonly anomalies: readonly Anomaly[];
-  /** Reads of registers that showed what nobody in the history wrote: they say nothing. */
+  /** The number of register reads of a value that no transaction in the history wrote. They are ignored. */
   readonly unwritten: number;
-  /** Keys with writes whose order nobody saw. Where there are some, a level among `holds` may be broken all the same. */
+  /**
+   * The number of keys whose write order is not fully known. If it is not 0, a level in `holds` may still be
+   * violated.
+   */
   readonly unordered: number;
 }
 
 /**
- * `keys`: what is assumed of each register; lists tell their order themselves. Throws HistoryFormatError: values are not written once, or a key
- * is now a list, now a register.
+ * Finds the anomalies in a history. `keys` is the order assumed within each register (lists reveal their own
+ * order). Throws HistoryFormatError if a value is written twice to a key, or if a key is used as both a list
+ * and a register.
  */
-export function judgeTransactions(
+export function checkIsolation(
   transactions: readonly Transaction[],
   time: TimeText,
   keys?: KeyOrder,
@@ -165,7 +175,7 @@ export function judgeTransactions(
       };
     },
   );
-  anomalies.push(...cyclesOf(graph).map((links) => explained(graph, links, time)));
+  anomalies.push(...cyclesOf(graph).map((links) => explainCycle(graph, links, time)));
   const breaks = anomalies.flatMap((anomaly) => anomaly.breaks);
   const broken = levels.filter(({ name }) => isBroken(name, breaks));
   const holding = levels.filter((level) => !broken.includes(level));
@@ -185,7 +195,7 @@ export function judgeTransactions(
 const isolationGuarantee = {
   id: 'history/isolation',
   guarantee:
-    'Transactions keep the isolation level that was asked for: nothing that it forbids was seen (Adya 1999).',
+    'Transactions satisfy the requested isolation level: no anomaly that it forbids was observed (Adya 1999).',
 };
 
 interface LevelViolation extends StructuredMessage {
@@ -194,14 +204,17 @@ interface LevelViolation extends StructuredMessage {
   readonly picture?: Picture;
 }
 
-/** Whether one level is kept. What breaks only stronger ones is no violation; the detail says how far the history gets. */
+/**
+ * Checks one isolation level. Anomalies that only violate stronger levels are not violations. The check's
+ * detail lists the levels that hold.
+ */
 export function checkLevel(
   transactions: readonly Transaction[],
   level: string,
   time: TimeText,
   keys?: KeyOrder,
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
-  const { holds, broken, anomalies, unwritten, unordered } = judgeTransactions(transactions, time, keys);
+  const { holds, broken, anomalies, unwritten, unordered } = checkIsolation(transactions, time, keys);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
   const listed = (names: readonly string[]): MessageField =>
     names.length === 0 ? msg('isolation/no-level', 'nothing') : joined(names, 'and');
@@ -210,7 +223,7 @@ export function checkLevel(
   const unknown =
     unwritten === 0
       ? ''
-      : msg('isolation/unwritten-reads', '; {reads} of values that nobody here wrote', {
+      : msg('isolation/unwritten-reads', '; {reads} of values that no recorded transaction wrote', {
           reads: counted(unwritten, 'read'),
         });
   const open =
@@ -218,7 +231,7 @@ export function checkLevel(
       ? ''
       : msg(
           'isolation/unordered-keys',
-          '; as far as can be told, for nobody saw the order of all writes to {keys}',
+          '; as far as is known, because no read shows the order of all writes to {keys}',
           { keys: counted(unordered, 'key') },
         );
   const detail = msg('isolation/summary', '{transactions}; keeps {kept}, breaks {lost}{unknown}{open}', {
@@ -230,7 +243,7 @@ export function checkLevel(
   });
   const violations = breaking.map(({ name, breaks, transactions: involved, picture, ...summary }, at) => {
     const all = involved.map((each) => transactions[each] as Transaction);
-    const lines = told(
+    const lines = truncateList(
       all.map((each) => lineOf(each, time)),
       'transaction',
     );
@@ -270,8 +283,8 @@ function lineOf(transaction: Transaction, time: TimeText): StructuredMessage {
 // --- cycles
 
 /**
- * The smallest cycle of each kind; those that need the order of processes or of real time only where they break a level that is not broken
- * already: in an order that includes all that was over nearly everything comes to lie on some cycle.
+ * Finds the shortest cycle of each kind. Cycles that need process or real-time order are reported only if
+ * they violate an additional level, because those orders put almost every transaction on some cycle.
  */
 function cyclesOf(graph: Dependencies): Link[][] {
   const found: Link[][] = [];
@@ -301,8 +314,8 @@ function isConcludedFromReads(kind: number): boolean {
   return (kind & (concluded | process | realtime)) === concluded;
 }
 
-/** Its name, and the weakest levels that forbid it: the first whose rule knows all its edges. */
-function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
+/** Returns a cycle's anomaly name and the weakest levels that forbid it. */
+function classifyCycle(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
   const all = kinds.reduce((a, b) => a | b, 0);
   const strength = (all & realtime) !== 0 ? 2 : (all & process) !== 0 ? 1 : 0;
   const { suffix, edges } = strengths[strength];
@@ -313,7 +326,7 @@ function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
   );
   const breaks = levels.filter((each) => each.isolation === isolation?.name && each.strength === strength);
   const several = isApart ? 'G-nonadjacent' : 'G2-item';
-  // Versions that are in this order only because nobody may see a part of a transaction (Bailis et al. 2014).
+  // A fractured read: the version order follows only from atomic visibility (Bailis et al. 2014).
   const isFractured = isConcludedFromReads(all);
   const without = isFractured ? 'fractured read' : (all & wr) === 0 ? 'G0' : 'G1c';
   const name = missed === 0 ? without : missed === 1 ? 'G-single' : several;
@@ -326,10 +339,10 @@ function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
   };
 }
 
-function explained(graph: Dependencies, found: readonly Link[], time: TimeText): Anomaly {
+function explainCycle(graph: Dependencies, found: readonly Link[], time: TimeText): Anomaly {
   const earliest = found.reduce((at, { from }, each) => (from < (found[at] as Link).from ? each : at), 0);
   const links = [...found.slice(earliest), ...found.slice(0, earliest)];
-  const { name, breaks } = named(links.map((link) => kindOf(graph, link)));
+  const { name, breaks } = classifyCycle(links.map((link) => kindOf(graph, link)));
   const names = links.map(({ from }) => nameOf(graph.transactions[from] as Transaction));
   const next = (at: number): string => names[(at + 1) % names.length] as string;
   const steps = links.map((link) => reasonOf(graph, link, time));
@@ -373,7 +386,7 @@ function kindText(kind: number): string {
   return (kind & process) !== 0 ? 'process' : 'realtime';
 }
 
-// --- words
+// --- formatting
 
 /** Why one transaction comes before the other. */
 function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMessage {
@@ -385,7 +398,7 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
   const kind = kindOf(graph, link);
   const { edge } = link;
   if ((kind & (ww | wr | rw)) === 0) {
-    const answered = msg('isolation/returned', '{first} had its answer ({time})', {
+    const returned = msg('isolation/returned', '{first} returned ({time})', {
       first,
       time: time(from.returnNs as number),
     });
@@ -399,13 +412,11 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
             }),
     });
     return (kind & process) === 0
-      ? msg('isolation/real-time-edge', '{answered} {called} was called ({time})', {
-          answered,
+      ? msg('isolation/real-time-edge', '{returned} {called} was called ({time})', { returned,
           called,
           time: time(to.callNs),
         })
-      : msg('isolation/process-edge', '{answered} {called} ({time})', {
-          answered,
+      : msg('isolation/process-edge', '{returned} {called} ({time})', { returned,
           called,
           time: time(to.callNs),
         });
@@ -418,18 +429,18 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
     .some((step) => step.key === key && step.kind === 'append');
   const wrote = isList ? msg('isolation/appended', 'appended') : msg('isolation/wrote', 'wrote');
   if ((kind & ww) !== 0) {
-    const behind = msg(
+    const overwrite = msg(
       'isolation/write-write-edge',
-      '{second} {verb} {after} to {key} behind the {before} of {first}',
+      '{second} {verb} {after} to {key} after the {before} of {first}',
       { second, verb: wrote, after: textOf(after), key: keyText(key), before: textOf(before ?? null), first },
     );
     return isConcludedFromReads(kind)
       ? msg(
           'isolation/inferred-edge',
-          '{edge} (else somebody missed a write that came before what it read)',
-          { edge: behind },
+          '{edge} (otherwise a transaction missed a write that preceded what it read)',
+          { edge: overwrite },
         )
-      : behind;
+      : overwrite;
   }
   const read = (reader: Transaction): StructuredMessage =>
     msg('isolation/read', '{reader} read {key} as {value}', {
@@ -452,7 +463,7 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
   });
 }
 
-/** What a transaction read that ended with this value. */
+/** Returns the transaction's read of `key` that ends with `last`, or else its first read of the key. */
 function readOf(reader: Transaction, key: string, last: Value | undefined): Value | readonly Value[] {
   const reads = stepsOf(reader).filter((step) => step.kind === 'read' && step.key === key);
   const exact = reads.find(({ value }) =>
@@ -465,12 +476,12 @@ function stepsOf({ outcome, input }: Transaction): readonly Step[] {
   return outcome.status === 'ok' ? outcome.output : input.steps;
 }
 
-/** Steps of a transaction, and transactions of a cycle, that are told one by one. */
-const toldMax = 12;
+/** The maximum number of steps, or of transactions, to list in a message. */
+const listedMax = 12;
 
-function told(all: readonly StructuredMessage[], unit: 'step' | 'transaction'): readonly StructuredMessage[] {
-  if (all.length <= toldMax) return all;
-  const count = groupedCount(all.length - toldMax);
+function truncateList(all: readonly StructuredMessage[], unit: 'step' | 'transaction'): readonly StructuredMessage[] {
+  if (all.length <= listedMax) return all;
+  const count = groupedCount(all.length - listedMax);
   const rest = {
     step:
       count === 1
@@ -481,7 +492,7 @@ function told(all: readonly StructuredMessage[], unit: 'step' | 'transaction'): 
         ? msg('isolation/one-more-transaction', 'and 1 more transaction')
         : msg('isolation/more-transactions', 'and {count} more transactions', { count }),
   };
-  return [...all.slice(0, toldMax), rest[unit]];
+  return [...all.slice(0, listedMax), rest[unit]];
 }
 
 /** `append 3 to x, read y as [1 2]` */
@@ -498,14 +509,17 @@ function stepsText(transaction: Transaction): readonly StructuredMessage[] {
       ? msg('isolation/read-step', 'read {key} as {value}', { key: keyText(key), value: textOf(value) })
       : msg('isolation/unknown-read-step', 'read {key}', { key: keyText(key) });
   });
-  return told(steps, 'step');
+  return truncateList(steps, 'step');
 }
 
 // --- the picture
 
 const [lineHeight, boxWidth, gap, margin] = [18, 460, 92, 12];
 
-/** The cycle as SVG: transactions one below the other, each with an arrow to the next, and the last with one back to the first. */
+/**
+ * The cycle as SVG: transactions one below the other, each with an arrow to the next, and the last with one
+ * back to the first.
+ */
 export function pictureSvg({ nodes, edges }: Picture): string {
   const escaped = (text: string): string => text.replace(/[&<>"]/g, (each) => `&#${each.charCodeAt(0)};`);
   const top = (at: number): number => margin + at * gap;

@@ -1,35 +1,41 @@
 /**
- * What every key went through, concluded from what transactions saw of it (Kingsbury and Alvaro 2020, section 4).
+ * Infers each key's version order from what transactions observed (Kingsbury and Alvaro 2020, section 4).
  *
- * A list tells its history: elements are only ever appended, so that whoever reads [1 2 3] has seen the versions [1], [1 2] and [1 2 3], in this
- * order. The longest read of a key is its order; every other read must be the beginning of it. Elements that nobody read come behind.
+ * A list reveals its history. Elements are only appended, so a read of [1 2 3] proves the versions [1], [1 2]
+ * and [1 2 3], in that order. The longest read gives a key's order, and every other read must be a prefix of
+ * it. Elements that were never read come after it.
  *
- * A register tells less. It begins with nothing, and whoever read 1 and then wrote 2 put 2 behind 1. From snapshot isolation on, whoever
- * has read from a transaction finds no key older than that one left it. Beyond that versions are ordered by when transactions ran, which counts
- * only for the levels that promise to keep that order, or where each key is assumed to keep it by itself.
+ * A register reveals less. It starts empty, and a transaction that read 1 and then wrote 2 orders 2 after 1.
+ * At snapshot isolation and above, a transaction that read from T sees no key at a version older than T left
+ * it. Otherwise versions are ordered by when transactions ran. That order counts only for levels that
+ * guarantee it, or if it is assumed for each key.
  *
- * Values are written once per key, else nobody could say whose value was read. What needs no cycle to be wrong is found on the way: reads of
- * what was never written, was taken back, or was not yet whole.
+ * Each value must be written once per key, so that a read identifies its writer. This module also reports the
+ * anomalies that need no cycle: garbage, aborted and intermediate reads, among others.
  */
 import { HistoryFormatError } from '../history/file_reading.ts';
 import type { Step, Transaction, Value } from '../history/operation.ts';
-import { roundOf } from './cycles.ts';
+import { findCycle } from './cycles.ts';
 import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { joined } from '../history/messages.ts';
 
 /**
- * What a store may promise of each register by itself, whatever its level: Elle's `:wfr-keys?`, `:sequential-keys?` and `:linearizable-keys?`.
- * Each includes those before it. Writes follow reads: a transaction's write comes behind what it had read. Sequential: no process goes back
- * behind what it has read or written. Linearizable: nobody goes back behind what anybody has. None is Elle with all three off: not even
- * what a level itself implies of the order is concluded, but that a register begins with nothing.
+ * The order assumed within each register, independently of the isolation level. These match Elle's
+ * `:wfr-keys?`, `:sequential-keys?` and `:linearizable-keys?`. Each includes the previous ones.
+ *
+ * - `none`: assume only that a register starts empty, like Elle with all three options off.
+ * - `wfr` (writes follow reads): a transaction's write comes after the version that it read.
+ * - `sequential`: no process observes a version older than one it has read or written.
+ * - `linearizable`: no transaction observes a version older than one that a finished transaction read or
+ *   wrote.
  */
 export const keyOrders = ['none', 'wfr', 'sequential', 'linearizable'] as const;
 export type KeyOrder = (typeof keyOrders)[number];
 
 export type Misread =
   | 'cyclic versions'
-  | 'cyclic versions with an unanswered write'
+  | 'cyclic versions with an indeterminate write'
   | 'duplicate elements'
   | 'garbage read'
   | 'future read'
@@ -41,7 +47,7 @@ export type Misread =
   | 'non-repeatable read'
   | 'lost update';
 
-/** Something that is wrong without a cycle: the first of its name, and how many there are. */
+/** An anomaly that needs no cycle: its first occurrence, and the total count. */
 export interface Finding {
   readonly name: Misread;
   readonly summary: StructuredMessage;
@@ -50,14 +56,14 @@ export interface Finding {
 }
 
 interface Write extends Written {
-  /** Its transaction wrote the key again behind it. */
-  isPassing: boolean;
-  /** Place among the steps of its transaction. */
+  /** True for an intermediate write: the same transaction wrote the key again later. */
+  isIntermediate: boolean;
+  /** The index among its transaction's steps. */
   readonly step: number;
 }
 
 /** What a transaction has seen and written of one key so far. */
-interface Own {
+interface TransactionKeyState {
   /** The last read before its first write. */
   read: Read | null;
   readonly writes: Write[];
@@ -67,19 +73,22 @@ interface Read {
   readonly reader: number;
   readonly step: number;
   readonly value: Value | readonly Value[];
-  /** Of a state without the reader's own writes. */
-  readonly isOutside: boolean;
+  /** True for an external read, one that precedes the reader's own writes to the key. */
+  readonly isExternal: boolean;
   /** All that the reader wrote to the key, before and after. */
   readonly writes: readonly Write[];
 }
 
-/** The versions of a list: the longest read, and who wrote each element; null: nobody who committed. */
+/**
+ * A list's version order: the longest read, and the write of each element (null if no committed transaction
+ * wrote it).
+ */
 interface ListOrder {
   readonly key: Key;
   readonly elements: readonly Value[];
   readonly writes: readonly (Write | null)[];
   readonly places: ReadonlyMap<Value, number>;
-  /** Every read is a beginning of the longest. */
+  /** True if every read is a prefix of the longest. */
   isOne: boolean;
 }
 
@@ -96,36 +105,43 @@ class Key {
 
 export class Versions {
   readonly findings = new Map<Misread, Finding>();
-  /** Reads of registers that showed what nobody in the history wrote. */
+  /** The number of register reads of a value that no transaction in the history wrote. */
   unwritten = 0;
-  /** Keys with writes whose order nobody saw: every order of these may hold a cycle that is not found. */
+  /** The number of keys whose write order is not fully known. They may hide undetected cycles. */
   unordered = 0;
-  /** By transaction, some of those whose writes to registers it read. */
+  /** For each transaction, up to `sourcesMax` transactions whose register writes it read. */
   private readonly sources = new Map<number, number[]>();
   private readonly graph: Dependencies;
   private readonly keys = new Map<string, Key>();
 
-  /** Adds to the graph what the versions of all keys say. Throws HistoryFormatError: the transactions are such that nothing can be said. */
+  /**
+   * Adds the dependencies of all keys to the graph. Throws HistoryFormatError if a value is written twice or
+   * a key changes type.
+   */
   constructor(graph: Dependencies, assumed?: KeyOrder) {
     this.graph = graph;
     graph.transactions.forEach((transaction, at) => this.collect(transaction, at));
-    // An unanswered transaction that was seen in one key has happened in all.
+    // Process all reads before adding edges: a transaction without a response that was observed on one key
+    // committed on all.
     const keys = [...this.keys.values()];
     const lists = keys.filter(({ isList }) => isList === true).map((key) => this.orderOf(key));
     const registers = keys.filter(({ isList }) => isList !== true);
-    for (const key of registers) this.judgeReads(key, assumed !== 'none');
+    for (const key of registers) this.checkReads(key, assumed !== 'none');
     for (const order of lists) this.addList(order);
     for (const key of registers) this.addRegister(key, assumed !== 'none');
     if (assumed === undefined || assumed === 'none') return;
     for (const key of registers) this.addAssumed(key, assumed);
   }
 
-  /** `tell` is only asked about the first of its kind: who is involved, and what they did. */
-  private found(name: Misread, tell: () => readonly [readonly number[], StructuredMessage]): void {
+  /**
+   * Counts an anomaly. `describe` is called only for the first of its kind, and returns the transactions and
+   * the message.
+   */
+  private found(name: Misread, describe: () => readonly [readonly number[], StructuredMessage]): void {
     const known = this.findings.get(name);
     if (known !== undefined) known.count++;
     else {
-      const [transactions, summary] = tell();
+      const [transactions, summary] = describe();
       this.findings.set(name, { name, summary, transactions, count: 1 });
     }
   }
@@ -139,23 +155,23 @@ export class Versions {
 
   private collect(transaction: Transaction, at: number): void {
     const { outcome, input } = transaction;
-    const isAnswered = outcome.status === 'ok';
-    const steps = isAnswered ? outcome.output : input.steps;
-    const own = new Map<string, Own>();
+    const isCompleted = outcome.status === 'ok';
+    const steps = isCompleted ? outcome.output : input.steps;
+    const own = new Map<string, TransactionKeyState>();
     for (let step = 0; step < steps.length; step++) {
       const each = steps[step] as Step;
       const key = this.keyOf(each, transaction);
       let state = own.get(each.key);
       if (state === undefined) own.set(each.key, (state = { read: null, writes: [] }));
       if (each.kind !== 'read') this.collectWrite(key, { writer: at, value: each.value, step }, state);
-      else if (isAnswered) this.collectRead(key, at, step, each.value, state);
+      else if (isCompleted) this.collectRead(key, at, step, each.value, state);
     }
   }
 
   private keyOf(step: Step, transaction: Transaction): Key {
     let key = this.keys.get(step.key);
     if (key === undefined) this.keys.set(step.key, (key = new Key(step.key)));
-    // Nothing is read of both.
+    // A null read fits both a list and a register.
     if (step.kind === 'read' && step.value === null) return key;
     const isList = step.kind === 'append' || (step.kind === 'read' && Array.isArray(step.value));
     key.isList ??= isList;
@@ -167,12 +183,12 @@ export class Versions {
     return key;
   }
 
-  private collectWrite(key: Key, { writer, value, step }: Written & { step: number }, own: Own): void {
-    const write = { writer, value, step, isPassing: false };
+  private collectWrite(key: Key, { writer, value, step }: Written & { step: number }, own: TransactionKeyState): void {
+    const write = { writer, value, step, isIntermediate: false };
     const other = key.writes.get(value);
     const isVoid = (at: number): boolean => this.graph.transactions[at]?.outcome.status === 'fail';
     if (other !== undefined && !isVoid(other.writer)) {
-      // Tried again after it had certainly failed.
+      // Ignore a failed attempt to write the same value.
       if (isVoid(writer)) return;
       const again = `${textOf(value)} again, which ${this.name(other.writer)} wrote`;
       const line = lineOf(this.graph.transactions[writer] as Transaction);
@@ -180,14 +196,14 @@ export class Versions {
     }
     key.writes.set(value, write);
     const previous = own.writes.at(-1);
-    if (previous !== undefined) previous.isPassing = true;
+    if (previous !== undefined) previous.isIntermediate = true;
     own.writes.push(write);
   }
 
-  private collectRead(key: Key, reader: number, step: number, value: Read['value'], own: Own): void {
-    const isOutside = own.writes.length === 0;
-    const read: Read = { reader, step, value, isOutside, writes: own.writes };
-    if ((own.read !== null || !isOutside) && !agrees(key, value, own)) {
+  private collectRead(key: Key, reader: number, step: number, value: Read['value'], own: TransactionKeyState): void {
+    const isExternal = own.writes.length === 0;
+    const read: Read = { reader, step, value, isExternal, writes: own.writes };
+    if ((own.read !== null || !isExternal) && !agrees(key, value, own)) {
       this.found('internal', () => {
         const known =
           own.read === null
@@ -209,12 +225,15 @@ export class Versions {
       });
     }
     key.reads.push(read);
-    if (isOutside) own.read = read;
+    if (isExternal) own.read = read;
   }
 
-  // --- what is wrong with a single read
+  // --- anomalies of a single read
 
-  /** Who wrote a value that was read, and thereby has committed; null: nobody who did, and `blame` is who read it. */
+  /**
+   * Returns the write of a value that was read, and marks its transaction as committed. For a garbage or
+   * aborted read, reports the read that `blame` returns, and returns null.
+   */
   private writeOf(key: Key, value: Value, blame: () => Read): Write | null {
     const write = key.writes.get(value);
     if (write === undefined) {
@@ -222,7 +241,7 @@ export class Versions {
         const { reader } = blame();
         return [
           [reader],
-          msg('isolation/garbage-read', '{reader} read {value} in {key}, which nobody wrote', {
+          msg('isolation/garbage-read', '{reader} read {value} in {key}, which was never written', {
             reader: this.name(reader),
             value: textOf(value),
             key: keyText(key.name),
@@ -255,7 +274,7 @@ export class Versions {
     return write;
   }
 
-  private judgeFuture(key: Key, read: Read, isSeen: (value: Value) => boolean): void {
+  private checkFutureRead(key: Key, read: Read, isSeen: (value: Value) => boolean): void {
     const { reader, step } = read;
     const later = read.writes.find((write) => write.step > step && isSeen(write.value));
     if (later === undefined) return;
@@ -271,8 +290,8 @@ export class Versions {
     });
   }
 
-  private judgePassing(key: Key, write: Write | undefined, { reader }: Read): void {
-    if (write === undefined || !write.isPassing || write.writer === reader) return;
+  private checkIntermediateRead(key: Key, write: Write | undefined, { reader }: Read): void {
+    if (write === undefined || !write.isIntermediate || write.writer === reader) return;
     this.found('G1b', () => {
       const writer = this.name(write.writer);
       return [
@@ -286,11 +305,11 @@ export class Versions {
     });
   }
 
-  /** Two read the same version and both wrote the key: one of them did so without the other's write. */
-  private judgeUpdates(key: Key, versionOf: (read: Read) => unknown): void {
+  /** Reports lost updates: two transactions read the same version and both wrote the key. */
+  private checkLostUpdates(key: Key, versionOf: (read: Read) => unknown): void {
     const updated = new Map<unknown, Read>();
     for (const read of key.reads) {
-      if (!read.isOutside || read.writes.length === 0) continue;
+      if (!read.isExternal || read.writes.length === 0) continue;
       const version = versionOf(read);
       const other = updated.get(version);
       if (other === undefined) updated.set(version, read);
@@ -323,24 +342,24 @@ export class Versions {
     for (const read of key.reads) if (lengthOf(read.value) > lengthOf(longest?.value)) longest = read;
     const elements = (longest?.value ?? []) as readonly Value[];
     const isBlamed = (place: number) => (): Read =>
-      key.reads.find((read) => lengthOf(read.value) > place && isBeginning(read.value, elements)) as Read;
+      key.reads.find((read) => lengthOf(read.value) > place && isPrefix(read.value, elements)) as Read;
     const places = new Map<Value, number>();
     const writes = this.writesOf(key, elements, places, isBlamed);
     const order = { key, elements, writes, places, isOne: true };
     for (const read of key.reads) {
       let own: ReadonlyMap<Value, number> = places;
-      if (!isBeginning(read.value, elements)) {
+      if (!isPrefix(read.value, elements)) {
         order.isOne = false;
-        own = this.judgeFork(key, read, longest as Read);
+        own = this.checkFork(key, read, longest as Read);
       }
       const length = lengthOf(read.value);
-      if (read.writes.length > 0) this.judgeFuture(key, read, (value) => (own.get(value) ?? length) < length);
+      if (read.writes.length > 0) this.checkFutureRead(key, read, (value) => (own.get(value) ?? length) < length);
     }
-    this.judgeDirty(order);
+    this.checkDirtyUpdates(order);
     return order;
   }
 
-  /** Who committed each element that was read, null for nobody; `places` gets the place of each. */
+  /** Returns the committed write of each element, or null. Fills `places` with each element's index. */
   private writesOf(
     key: Key,
     elements: readonly Value[],
@@ -368,7 +387,7 @@ export class Versions {
     });
   }
 
-  private judgeFork(key: Key, read: Read, longest: Read): ReadonlyMap<Value, number> {
+  private checkFork(key: Key, read: Read, longest: Read): ReadonlyMap<Value, number> {
     const places = new Map<Value, number>();
     this.writesOf(key, read.value as readonly Value[], places, () => () => read);
     this.found('incompatible order', () => {
@@ -388,8 +407,8 @@ export class Versions {
     return places;
   }
 
-  /** What failed must not stay below what was committed. */
-  private judgeDirty({ key, elements, writes }: ListOrder): void {
+  /** Reports dirty updates: a committed append on top of an aborted one. */
+  private checkDirtyUpdates({ key, elements, writes }: ListOrder): void {
     let failed: Write | undefined;
     elements.forEach((value, place) => {
       const write = writes[place];
@@ -401,7 +420,7 @@ export class Versions {
             [write.writer, writer],
             msg(
               'isolation/dirty-update',
-              '{writer} appended {value} to {key} behind the {left} of {otherWriter}, which had failed',
+              '{writer} appended {value} to {key} after the {left} of {otherWriter}, which had failed',
               {
                 writer: this.name(write.writer),
                 value: textOf(value),
@@ -422,21 +441,21 @@ export class Versions {
     const atEnd: number[] = [];
     const { last, next } = neighbours(writes);
     for (const read of key.reads) {
-      if (!isOne && !isBeginning(read.value, elements)) continue;
-      const { reader, isOutside } = read;
+      if (!isOne && !isPrefix(read.value, elements)) continue;
+      const { reader, isExternal } = read;
       const length = lengthOf(read.value);
       const seen = last[length];
       if (seen !== undefined) graph.add(seen.writer, reader, wr, key.name, seen.value);
-      if (!isOutside) continue;
-      this.judgePassing(key, seen, read);
+      if (!isExternal) continue;
+      this.checkIntermediateRead(key, seen, read);
       const missed = next[length];
       if (missed === undefined) atEnd.push(reader);
-      // What is still to come of the same transaction is told as G1b.
+      // A missed later write of the same transaction is reported as G1b instead.
       else if (isOne && missed.writer !== seen?.writer)
         graph.add(reader, missed.writer, rw, key.name, seen?.value, missed.value);
     }
-    this.judgeUpdates(key, (read) => lengthOf(read.value));
-    // Where reads contradict each other nobody knows the order.
+    this.checkLostUpdates(key, (read) => lengthOf(read.value));
+    // If reads conflict, the version order is unknown.
     if (isOne) this.addAppends(order, atEnd);
     else this.unordered++;
   }
@@ -463,24 +482,24 @@ export class Versions {
 
   // --- registers
 
-  private judgeReads(key: Key, isConcluding: boolean): void {
+  private checkReads(key: Key, isConcluding: boolean): void {
     let before: { readonly reader: number; readonly value: Value } | undefined;
     for (const read of key.reads) {
       const value = read.value as Value;
       if (value === null) continue;
-      // What nobody wrote here was there before, or came from somebody who was not recorded: that alone is not wrong (Elle, too).
+      // The value may predate the history or come from an unrecorded client. Like Elle, do not report it.
       if (!key.writes.has(value)) {
         this.unwritten++;
         continue;
       }
       const write = this.writeOf(key, value, () => read);
-      this.judgePassing(key, write ?? undefined, read);
-      this.judgeFuture(key, read, (own) => own === value);
-      const { reader, isOutside } = read;
+      this.checkIntermediateRead(key, write ?? undefined, read);
+      this.checkFutureRead(key, read, (own) => own === value);
+      const { reader, isExternal } = read;
       if (write === null || write.writer === reader || !isConcluding) continue;
-      // Behind its own write it has seen another's: that, too, came before it.
-      if (!isOutside) this.graph.add(write.writer, reader, wr, key.name, value);
-      if (!isOutside || write.isPassing) continue;
+      // The reader saw another transaction's write after its own. That writer also precedes the reader.
+      if (!isExternal) this.graph.add(write.writer, reader, wr, key.name, value);
+      if (!isExternal || write.isIntermediate) continue;
       const sources = listIn(this.sources, reader);
       if (sources.length < sourcesMax && !sources.includes(write.writer)) sources.push(write.writer);
       if (before?.reader === reader && before.value !== value)
@@ -489,7 +508,7 @@ export class Versions {
     }
   }
 
-  /** Whichever of the two came first, it has missed a write that it has seen. */
+  /** Reports a non-repeatable read: one transaction read two different versions. */
   private foundBoth(key: Key, reader: number, first: Value, second: Value): void {
     this.found('non-repeatable read', () => [
       [reader],
@@ -507,12 +526,12 @@ export class Versions {
     const readers = new Map<Value, number[]>();
     const followers = new Map<Value, Written[]>();
     const followed = new Set<number>();
-    for (const { reader, value, writes, isOutside } of key.reads) {
+    for (const { reader, value, writes, isExternal } of key.reads) {
       const seen = value as Value;
       const write = key.writes.get(seen);
-      if (!isOutside || (write !== undefined && graph.committed[write.writer] === 0)) continue;
+      if (!isExternal || (write !== undefined && graph.committed[write.writer] === 0)) continue;
       if (write !== undefined) graph.add(write.writer, reader, wr, key.name, seen);
-      if (write?.isPassing === true) continue;
+      if (write?.isIntermediate === true) continue;
       listIn(readers, seen).push(reader);
       const own = writes.at(-1);
       if (own === undefined || seen === null || !isConcluding) continue;
@@ -520,23 +539,26 @@ export class Versions {
       listIn(followers, seen).push(own);
     }
     const installed = this.installedIn(key);
-    // What follows nothing else follows the beginning.
+    // A write that follows no other version follows the initial one.
     const firsts = installed.filter(({ writer }) => !followed.has(writer));
     followers.set(null, firsts);
     if (firsts.length > 1 || [...followers.values()].some((all) => all.length > 1)) this.unordered++;
     for (const [seen, writers] of followers)
       graph.addMissed(readers.get(seen) ?? [], writers, key.name, seen);
-    this.judgeUpdates(key, (read) => read.value);
+    this.checkLostUpdates(key, (read) => read.value);
     if (isConcluding) this.addConcluded(key, installed, readers, followers);
   }
 
   private installedIn({ writes }: Key): Write[] {
     return [...writes.values()].filter(
-      ({ writer, isPassing }) => !isPassing && this.graph.committed[writer] === 1,
+      ({ writer, isIntermediate }) => !isIntermediate && this.graph.committed[writer] === 1,
     );
   }
 
-  /** The order of versions that reads of other keys and the times tell. `followers`: by version, what those wrote who had read it. */
+  /**
+   * Adds the version order inferred from reads of other keys and from timing. `followers` maps a version to
+   * the writes of transactions that read it.
+   */
   private addConcluded(
     key: Key,
     installed: readonly Write[],
@@ -550,16 +572,17 @@ export class Versions {
         for (const at of all) if (!touches.has(at)) touches.set(at, { first: value, last: value });
     for (const { writer, value } of installed)
       touches.set(writer, { first: touches.get(writer)?.first ?? value, last: value });
-    const later = versionsBehind(graph, touches, this.sources, followers);
+    const later = versionSuccessors(graph, touches, this.sources, followers);
     const writers = new Map(installed.map((write) => [write.value, write]));
-    for (const [value, behind] of later) {
+    for (const [value, successors] of later) {
       const own = writers.get(value);
       for (const how of [0, process, realtime]) {
-        const next = [...behind].flatMap(([each, by]) => (by === how ? (writers.get(each) ?? []) : []));
+        const next = [...successors].flatMap(([each, by]) => (by === how ? (writers.get(each) ?? []) : []));
         const kind = how | concluded;
         graph.addMissed(readers.get(value) ?? [], next, key.name, value, kind);
         for (const write of next) {
-          // Seen again after it had been replaced: the reads tell that better.
+          // If the versions are ordered both ways, skip the ww edge. The read edges explain that anomaly
+          // better.
           if (own !== undefined && later.get(write.value)?.has(value) !== true)
             graph.add(own.writer, write.writer, ww | kind, key.name, value, write.value);
         }
@@ -567,16 +590,19 @@ export class Versions {
     }
   }
 
-  /** An order that is assumed holds at every level, and for values that nobody here wrote, too. */
+  /**
+   * Adds the assumed per-key order. It applies at every level, and also to values that no recorded
+   * transaction wrote.
+   */
   private addAssumed(key: Key, assumed: KeyOrder): void {
     const { graph } = this;
     const installed = new Map(this.installedIn(key).map((write) => [write.value, write]));
     const readers = new Map<Value, number[]>();
     const met = new Map<number, Value[]>();
-    for (const { reader, value, isOutside } of key.reads) {
+    for (const { reader, value, isExternal } of key.reads) {
       const seen = value as Value;
-      // What was taken back, not yet whole or not yet written is told by another name.
-      if (!isOutside || (key.writes.has(seen) && (installed.get(seen)?.writer ?? reader) === reader))
+      // Aborted, intermediate and future reads are reported as other anomalies.
+      if (!isExternal || (key.writes.has(seen) && (installed.get(seen)?.writer ?? reader) === reader))
         continue;
       listIn(readers, seen).push(reader);
       listIn(met, reader).push(seen);
@@ -585,9 +611,9 @@ export class Versions {
     const wrote = (at: number, value: Value): boolean => installed.get(value)?.writer === at;
     const turns = turnsOf(graph, met, wrote, assumed);
     if (this.isCyclic(key, turns, wrote, assumed)) return;
-    const behind = new Map<Value, Value[]>();
-    for (const { from, to } of turns) listIn(behind, from).push(to);
-    for (const [value, all] of behind) {
+    const successors = new Map<Value, Value[]>();
+    for (const { from, to } of turns) listIn(successors, from).push(to);
+    for (const [value, all] of successors) {
       const next = [...new Set(all)].flatMap((each) => installed.get(each) ?? []);
       graph.addMissed(readers.get(value) ?? [], next, key.name, value);
       const own = installed.get(value);
@@ -598,19 +624,19 @@ export class Versions {
 
   private isCyclic(
     key: Key,
-    turns: readonly Turn[],
+    turns: readonly VersionStep[],
     wrote: (at: number, value: Value) => boolean,
     assumed: KeyOrder,
   ): boolean {
     const { graph } = this;
     const any = contradictionIn(turns);
     if (any === null) return false;
-    // What nobody heard of may have been read and then taken back: read uncommitted allows that.
+    // A write without a response may have been read and then aborted, which read uncommitted allows.
     const isSure = (value: Value): boolean =>
       graph.transactions[key.writes.get(value)?.writer ?? -1]?.outcome.status !== 'unknown';
     const sure = contradictionIn(turns.filter(({ from, to }) => isSure(from) && isSure(to)));
-    this.found(sure === null ? 'cyclic versions with an unanswered write' : 'cyclic versions', () => {
-      const deed = (at: number, value: Value): StructuredMessage =>
+    this.found(sure === null ? 'cyclic versions with an indeterminate write' : 'cyclic versions', () => {
+      const describeAccess = (at: number, value: Value): StructuredMessage =>
         wrote(at, value)
           ? msg('isolation/set-value', '{writer} set it to {value}', {
               writer: this.name(at),
@@ -621,17 +647,17 @@ export class Versions {
               value: textOf(value),
             });
       const few = shortCut(graph, sure ?? any, assumed);
-      const told = few.map(({ earlier, from, later, to }) =>
+      const steps = few.map(({ earlier, from, later, to }) =>
         msg('isolation/version-step', '{earlier}, and after that {later}', {
-          earlier: deed(earlier, from),
-          later: deed(later, to),
+          earlier: describeAccess(earlier, from),
+          later: describeAccess(later, to),
         }),
       );
       return [
         [...new Set(few.flatMap(({ earlier, later }) => [earlier, later]))],
         msg('isolation/cyclic-versions', '{key} has its values in no order: {steps}', {
           key: keyText(key.name),
-          steps: joined(told, 'semicolon'),
+          steps: joined(steps, 'semicolon'),
         }),
       ];
     });
@@ -647,24 +673,30 @@ interface Touch {
   readonly last: Value;
 }
 
-/** One transaction met the version `from`, and then the same or another one met `to`. */
-interface Turn {
+/**
+ * An ordered pair of versions: one transaction read or wrote `from`, and then it or another one read or wrote
+ * `to`.
+ */
+interface VersionStep {
   readonly earlier: number;
   readonly from: Value;
   readonly later: number;
   readonly to: Value;
 }
 
-/** All that the assumption puts in order. `met`: the versions that each transaction read, and last the one that it wrote. */
+/**
+ * Returns all version pairs that the assumption orders. `met` lists the versions that each transaction read,
+ * followed by the one it wrote.
+ */
 function turnsOf(
   graph: Dependencies,
   met: ReadonlyMap<number, readonly Value[]>,
   wrote: (at: number, value: Value) => boolean,
   assumed: KeyOrder,
-): Turn[] {
-  const turns: Turn[] = [];
+): VersionStep[] {
+  const turns: VersionStep[] = [];
   const add = (earlier: number, from: Value, later: number, to: Value): void => {
-    // To read the same again is no step; to write what was there already is one back.
+    // Rereading a value orders nothing. Writing a value that was already observed is a contradiction.
     if (from !== to || wrote(later, to)) turns.push({ earlier, from, later, to });
   };
   const touches = new Map<number, Touch>();
@@ -683,23 +715,28 @@ function turnsOf(
   return turns;
 }
 
-/** A step back to the beginning or to the same, or else a way round. Null: there is an order. */
-function contradictionIn(turns: readonly Turn[]): Turn[] | null {
+/**
+ * Finds a step back to the initial or the same version, or else a cycle. Returns null if the order is
+ * consistent.
+ */
+function contradictionIn(turns: readonly VersionStep[]): VersionStep[] | null {
   const back = turns.find(({ from, to }) => to === null || to === from);
-  return back === undefined ? roundOf(turns) : [back];
+  return back === undefined ? findCycle(turns) : [back];
 }
 
-/** A stale read closes a round through all that was written since; two steps say the same. */
+/**
+ * Shortens a cycle. A stale read forms a cycle through all later writes, but two steps show the same anomaly.
+ */
 function shortCut(
   { transactions, timeline }: Dependencies,
-  round: readonly Turn[],
+  round: readonly VersionStep[],
   assumed: KeyOrder,
-): Turn[] {
+): VersionStep[] {
   const precedes = (a: number, b: number): boolean =>
     assumed !== 'wfr' &&
     (timeline.returnRank[a] as number) < (timeline.callRank[b] as number) &&
     (assumed === 'linearizable' || transactions[a]?.process === transactions[b]?.process);
-  const few: Turn[] = [];
+  const few: VersionStep[] = [];
   for (const turn of round) {
     const last = few.at(-1);
     if (last === undefined || last.from === turn.to || !precedes(last.earlier, turn.later)) few.push(turn);
@@ -708,14 +745,15 @@ function shortCut(
   return few;
 }
 
-/** A transaction of thousands of reads must not make millions of pairs. */
+/** Caps the pairs generated by a transaction with thousands of reads. */
 const sourcesMax = 32;
 
 /**
- * Which versions come behind which, and the weakest order that says so: none (0), that of processes, or real time. Who read a version and
- * wrote the next has left no room between them, else an update was lost: what comes behind the one comes behind the other.
+ * Maps each version to its successors, each with the weakest order that implies it: none (0), `process` or
+ * `realtime`. No version can lie between a version and the write of a transaction that read it, because that
+ * would be a lost update. So whatever follows the first also follows the second.
  */
-function versionsBehind(
+function versionSuccessors(
   graph: Dependencies,
   touches: ReadonlyMap<number, Touch>,
   sources: ReadonlyMap<number, readonly number[]>,
@@ -740,17 +778,21 @@ function versionsBehind(
   return later;
 }
 
-/** Versions that were written at the same time and are told to come before a later one: thousands of clients must not make millions of pairs. */
+/**
+ * Caps the concurrent versions that are ordered before a later one, so that thousands of clients do not
+ * generate millions of pairs.
+ */
 const newestMax = 32;
 
 /**
- * Tells who found which version after somebody had left one, in their process or in real time. In real time a version counts as left behind once
- * somebody has been answered who was called after it had been seen: what comes later comes behind that one.
+ * Calls `visit` for each version that a transaction found after an earlier transaction left one, in process
+ * order or real time. In real time, a version is dropped once a transaction called after it has returned,
+ * because the order then follows transitively.
  */
 function inTurn(
   { transactions, timeline }: Dependencies,
   touches: ReadonlyMap<number, Touch>,
-  tell: (earlier: number, left: Value, later: number, found: Value, how: number) => void,
+  visit: (earlier: number, left: Value, later: number, found: Value, how: number) => void,
 ): void {
   const { callRank, returnRank, ranks } = timeline;
   const events = [...touches.keys()].flatMap((at) => {
@@ -771,9 +813,9 @@ function inTurn(
     const call = callRank[at] as number;
     const own = (transactions[at] as Transaction).process;
     if (rank === call) {
-      for (const each of newest) tell(each.at, each.value, at, first, realtime);
+      for (const each of newest) visit(each.at, each.value, at, first, realtime);
       const previous = ofProcess.get(own);
-      if (previous !== undefined) tell(previous.at, previous.value, at, first, process);
+      if (previous !== undefined) visit(previous.at, previous.value, at, first, process);
     } else {
       const left = { rank, at, value: last };
       newest = newest.filter((each) => each.rank > call && each.value !== last);
@@ -792,7 +834,7 @@ function listIn<Name, Item>(map: Map<Name, Item[]>, name: Name): Item[] {
   return list;
 }
 
-/** For each length of a read: the last committed write in it, and the first behind it. */
+/** For each read length: the last committed write within the read, and the first one after it. */
 function neighbours(writes: readonly (Write | null)[]): Record<'last' | 'next', (Write | undefined)[]> {
   const last: (Write | undefined)[] = [undefined];
   const next: (Write | undefined)[] = [];
@@ -806,21 +848,21 @@ function lengthOf(value: Value | readonly Value[] | undefined): number {
   return Array.isArray(value) ? value.length : 0;
 }
 
-function isBeginning(value: Value | readonly Value[], elements: readonly Value[]): boolean {
+function isPrefix(value: Value | readonly Value[], elements: readonly Value[]): boolean {
   if (value === elements || !Array.isArray(value)) return true;
   const list = value as readonly Value[];
   for (let at = 0; at < list.length; at++) if (list[at] !== elements[at]) return false;
   return true;
 }
 
-/** Whether a read shows what its own transaction had read and written before. */
-function agrees({ isList }: Key, value: Value | readonly Value[], { read, writes }: Own): boolean {
+/** Whether a read is consistent with its own transaction's earlier reads and writes. */
+function agrees({ isList }: Key, value: Value | readonly Value[], { read, writes }: TransactionKeyState): boolean {
   const own = writes.map((write) => write.value);
   if (isList !== true) return value === (own.at(-1) ?? read?.value ?? null);
   const list = (value ?? []) as readonly Value[];
   const known = read === null ? list.slice(0, Math.max(0, list.length - own.length)) : (read.value ?? []);
   const expected = [...(known as readonly Value[]), ...own];
-  return list.length === expected.length && isBeginning(list, expected);
+  return list.length === expected.length && isPrefix(list, expected);
 }
 
 /** Elements of a long list that are shown, at each end. */
@@ -835,7 +877,7 @@ export function textOf(value: Value | readonly Value[]): string {
   return `[${shown.map(String).join(' ')}]`;
 }
 
-/** In logs without a clock the time of a call is its line. */
+/** A transaction's source line. In logs without timestamps, the call time is the line number. */
 function lineOf({ line, callNs }: Transaction): number {
   return line ?? callNs;
 }
@@ -844,7 +886,7 @@ export function nameOf({ id }: Transaction): string {
   return `T${id}`;
 }
 
-/** `x`; a key that is a number would be taken for a value. */
+/** Formats a key. A numeric key gets the prefix `key`, so that it is not mistaken for a value. */
 export function keyText(key: string): string {
   return /^\d/.test(key) ? `key ${key}` : key;
 }

@@ -1,9 +1,9 @@
 /**
- * The `callback` runtime, for protocols written as synchronous state machines. A program is a function that is
- * called at every boot and returns its handlers.
+ * The `callback` runtime, for protocols written as synchronous state machines. A program is a function that
+ * is called at every boot and returns its handlers.
  *
- * What takes time (a message, a timer, a sync) calls back later. A crash loses the program's memory, its timers
- * and its unfinished syncs. A program must get time, randomness and files from its `Machine` only.
+ * What takes time (a message, a timer, a sync) calls back later. A crash loses the program's memory, its
+ * timers and its unfinished syncs. A program must get time, randomness and files from its `Machine` only.
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -25,7 +25,10 @@ import { type Files, filesOn } from './files.ts';
 export interface Program {
   /** A message may be late, duplicated, reordered or lost. `from` is 0 if `sender` is outside this group. */
   onMessage?(message: unknown, from: number, sender: string): void;
-  /** A workload's `client.ask`. `respond` may be called at once, later or never. A model sees undefined as null. */
+  /**
+   * Handles a workload's `client.request`. `respond` may be called at once, later or never. A model sees an
+   * undefined response as null.
+   */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
 }
 
@@ -64,7 +67,7 @@ export interface NodeState<Running extends Program = Program> {
 export interface CallbackOptions {
   /** The number of machines (default 3). */
   readonly count?: number;
-  /** The smallest `--members` that makes sense (default 1). */
+  /** The smallest allowed `--members` (default 1). */
   readonly countMin?: number;
   /** Calls the machines `PREFIX1`, `PREFIX2`, ... instead of `NAME-1`, `NAME-2`, ... */
   readonly namePrefix?: string;
@@ -154,7 +157,7 @@ function callbackRuntime<Running extends Program>(
         wallMs: () => Number(host.wallNs() / BigInt(nsPerMs)),
         after(ms, then) {
           if (!Number.isFinite(ms) || ms < 0)
-            throw new ProgramError(`after: expected milliseconds from 0 on, got ${String(ms)}`);
+            throw new ProgramError(`after: expected a non-negative number of milliseconds, got ${String(ms)}`);
           host.setTimer(ms * nsPerMs, then);
         },
         send: (to, message) =>
@@ -163,10 +166,10 @@ function callbackRuntime<Running extends Program>(
           const json = fields && JSON.stringify(fields);
           host.log(json === undefined ? text : `${text} ${json}`, { fields: json });
         },
-        show(shown) {
-          status = { ...shown };
+        show(newStatus) {
+          status = { ...newStatus };
           host.setStatus(
-            shown.leader === undefined ? shown : { ...shown, leader: group[shown.leader - 1] ?? 0 },
+            newStatus.leader === undefined ? newStatus : { ...newStatus, leader: group[newStatus.leader - 1] ?? 0 },
           );
         },
       });
@@ -186,7 +189,7 @@ function callbackRuntime<Running extends Program>(
   };
 }
 
-/** A program may have any other members, so only what looks like a missing handler is rejected. */
+/** A program may have any other properties, so this rejects only names that look like a misspelt handler. */
 function checkHandlerNames(program: Program): void {
   const missing = ['onMessage', 'onRequest'].filter((name) => !(name in program));
   for (const name of Object.keys(program).filter((key) => /^on.{5}/.test(key))) {

@@ -7,28 +7,32 @@ import { ProgramError } from '../../run/datagrams.ts';
 type Callback = (error: string | null) => void;
 
 /**
- * The machine's files. What is written can be read at once, and survives a loss of power only once a sync has called back. Syncs can fail: then it
- * is not known what the disk holds, and a careful program serves nothing more.
+ * The machine's files. A write is readable at once, but survives a power loss only after `sync` has called
+ * back. After a failed sync the disk's contents are unknown, so a careful program stops serving. Methods
+ * throw ProgramError for a name that contains "/", and `rename` and `sync` also for a missing file.
  */
 export interface Files {
-  /** All of a file; null if there is none. */
+  /** Returns the whole file, or null if it does not exist. */
   readonly read: (path: string) => Uint8Array | null;
-  /** The same as text (UTF-8). */
+  /** Like `read`, but decodes UTF-8. */
   readonly readText: (path: string) => string | null;
-  /** Replaces all of it. A crash may leave any part: write beside it, sync, and `rename` where it has to be all or nothing. */
+  /**
+   * Replaces the file's contents. A crash may leave a partial write. For an atomic update, write a temporary
+   * file, sync it and `rename` it.
+   */
   readonly write: (path: string, content: Uint8Array | string) => void;
   readonly append: (path: string, content: Uint8Array | string) => void;
   readonly rename: (from: string, to: string) => void;
   readonly remove: (path: string) => void;
   readonly list: () => readonly string[];
-  /** Makes a file, its name included, durable. `error` is null, or why it could not. */
+  /** Makes a file's contents and directory entry durable. Calls back with null or an error code. */
   readonly sync: (path: string, then: (error: string | null) => void) => void;
 }
 
 function bytesOf(content: Uint8Array | string): Uint8Array {
   if (typeof content === 'string') return toBytes(fromText(content));
   if (ArrayBuffer.isView(content)) return content;
-  throw new ProgramError(`a file takes text or bytes, got a value of type ${typeof content}`);
+  throw new ProgramError(`expected a string or bytes as file contents, got a value of type ${typeof content}`);
 }
 
 function checkName(method: string, path: unknown): void {
@@ -77,7 +81,7 @@ export function filesOn(disk: Disk, callback: (then: Callback) => Token): Files 
     list: () => disk.list(''),
     sync(path, then) {
       checkExists('sync', path);
-      // Its bytes and its name, whichever is done first.
+      // Wait for both the file sync and the directory sync, which may complete in either order.
       let failed: string | null = null;
       let left = 2;
       const done: Callback = (error) => {

@@ -48,7 +48,7 @@ export function bundle(request: BundleRequest): BundleResult {
   return { error: `the bundler failed: ${error?.message ?? signal ?? stderr}` };
 }
 
-/** Whether Node would load it by `require`, without help. */
+/** Whether Node would load this file as CommonJS, so that it needs no bundling. */
 export function isCommonJs(file: string): boolean {
   if (/\.(?:cjs|json|node)$/.test(file)) return true;
   if (/\.(?:mjs|[cm]?tsx?|jsx)$/.test(file)) return false;

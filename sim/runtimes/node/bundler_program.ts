@@ -18,7 +18,9 @@ const require = createRequire(import.meta.url);
 const { parse } = require('@babel/parser') as typeof Babel;
 const quoted = JSON.stringify;
 
-/** Keeps a generated module out of the source map. esbuild ignores an empty map, so this maps an unused line. */
+/**
+ * Keeps a generated module out of the source map. esbuild ignores an empty map, so this maps an unused line.
+ */
 const unusedLineMap = btoa(quoted({ version: 3, sources: ['generated'], mappings: ';;;;AAAA' }));
 const unmapped = `\n//# sourceMappingURL=data:application/json;base64,${unusedLineMap}`;
 
@@ -36,7 +38,8 @@ export function programOptions(
     platform: 'neutral',
     conditions: ['node'],
     mainFields: ['main'],
-    // Keep every side effect. `treeShaking: false` would run a module's CommonJS imports after its ES imports.
+    // Keep every side effect. `treeShaking: false` would run a module's CommonJS imports after its ES
+    // imports.
     ignoreAnnotations: true,
     keepNames: true,
     // Reserves the function header's line in the source map.
@@ -60,7 +63,7 @@ function addHooks(
     if (found === null) {
       // A missing optional module fails at run time, where the program can catch the error.
       if (kind !== 'import-statement') return { path: `${name}.cjs`, namespace };
-      const problem = name.startsWith('.') ? 'is not there' : 'is not installed';
+      const problem = name.startsWith('.') ? 'does not exist' : 'is not installed';
       return { errors: [{ text: `imports "${name}", which ${problem}` }] };
     }
     if (!isAbsolute(found)) return null;
@@ -100,8 +103,8 @@ function addDecoratorMetadata(code: string, path: string): string {
 }
 
 /**
- * SWC sees one file, so its metadata also refers to imported interfaces, and importing a missing name is an error.
- * This reads them from the module's namespace instead. Line numbers stay the same.
+ * SWC sees one file, so its metadata also refers to imported interfaces, and importing a missing name is an
+ * error. This reads them from the module's namespace instead. Line numbers stay the same.
  */
 function allowImportedTypes(code: string): string {
   const members = new Map<string, string>();

@@ -1,6 +1,7 @@
 /**
- * HTTP, HTTP/2 and gRPC run as they are. This chapter takes the real clock out of them (the `date` header, pings, idle timeouts), gives each
- * process its own pools of connections, and puts each call that a program makes on its lane.
+ * Node's HTTP, HTTP/2 and gRPC code runs unmodified. This module removes its uses of the real clock (the
+ * `date` header, pings and idle timeouts), gives each process its own connection pools, and records each
+ * outgoing call on the process's lane.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
@@ -9,24 +10,27 @@ import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
 import { type Callback, current, replace } from './process.ts';
-import { wireOf } from './sockets.ts';
+import { stateOf } from './sockets.ts';
 
-/** Describes the response of a gRPC call, or its request if there is none. Returns null if it cannot decode it. */
+/**
+ * Describes the response of a gRPC call, or its request if there is none. Returns null if it cannot decode
+ * it.
+ */
 export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
 
-type EndCall = (status: (typeof statusNames)[number], words: string) => void;
+type EndCall = (status: (typeof statusNames)[number], description: string) => void;
 
 let callCount = 0;
-const wordsMax = 200;
+const descriptionLengthMax = 200;
 
-/** Returns what ends it; the first end counts. */
-function beginCall(words: string): EndCall {
+/** Records the start of a call. Returns a function that records its end. Only the first end counts. */
+function beginCall(description: string): EndCall {
   const { send } = current().system;
   const key = ++callCount;
   let isPending = true;
-  send.beginOperation(key, words.slice(0, wordsMax));
+  send.beginOperation(key, description.slice(0, descriptionLengthMax));
   return (status, result) => {
-    if (isPending) send.endOperation(key, status, result.slice(0, wordsMax));
+    if (isPending) send.endOperation(key, status, result.slice(0, descriptionLengthMax));
     isPending = false;
   };
 }
@@ -58,7 +62,7 @@ function observe<Name extends keyof Diagnostics>(
 }
 
 function endByStatus(end: EndCall | undefined, status: number | undefined): void {
-  if (status === undefined) end?.('unknown', 'no answer');
+  if (status === undefined) end?.('unknown', 'no response');
   else end?.(status < 400 ? 'ok' : 'fail', String(status));
 }
 
@@ -74,7 +78,7 @@ function installHttp(): void {
     const end = beginCall(
       `${request.method} ${String(request.origin).replace(/^\w+:\/\//, '')}${request.path}`,
     );
-    if (request.upgrade) end('ok', 'asks for an upgrade');
+    if (request.upgrade) end('ok', 'upgrade requested');
     fetches.set(request, end);
   });
   observe('undici:request:headers', ({ request, response }) =>
@@ -113,26 +117,26 @@ function installHttp(): void {
 
 // --- HTTP/2
 
-/** Of a session or a stream; a stream counts as idle when its whole connection is. */
+/** `setTimeout` for a session or a stream. A stream counts as idle when its whole connection is idle. */
 function setIdle(this: http2.Http2Session | http2.Http2Stream, ms: number, listener?: Callback): object {
   const socket: (Socket & { readonly stream?: Socket }) | undefined = (
     'session' in this ? this.session : this
   )?.socket;
-  if (!this.destroyed && socket?.stream !== undefined) wireOf(socket.stream).setIdle(this, ms, listener);
+  if (!this.destroyed && socket?.stream !== undefined) stateOf(socket.stream).setIdle(this, ms, listener);
   return this;
 }
 
 function adopt(session: http2.Http2Session): void {
   const process = current();
-  process.quietTurns = 3;
+  process.idleIterations = 3;
   const leftover = (): void => session.destroy();
-  process.leftovers.add(leftover);
-  session.once('close', () => process.leftovers.delete(leftover));
+  process.cleanups.add(leftover);
+  session.once('close', () => process.cleanups.delete(leftover));
   session.setTimeout = setIdle;
   replace(session, 'ping', (ping) => (...args: unknown[]) => {
     const [then, sentMs] = [args.pop() as Callback, process.uptimeMs];
-    const answered: Callback = (error, _, payload) => then(error, process.uptimeMs - sentMs, payload);
-    return ping.call(session, args[0] ?? Buffer.alloc(8), answered);
+    const onPingAck: Callback = (error, _, payload) => then(error, process.uptimeMs - sentMs, payload);
+    return ping.call(session, args[0] ?? Buffer.alloc(8), onPingAck);
   });
 }
 
@@ -190,26 +194,31 @@ function installHttp2(describe: GrpcDescriber): void {
   });
 }
 
-/** Cancelled, unknown, deadline exceeded, unavailable: the call may have had its effect. */
-const openCodes = new Set(['1', '2', '4', '14']);
+/**
+ * gRPC codes after which the call may have taken effect: Canceled, Unknown, DeadlineExceeded and Unavailable.
+ */
+const indefiniteCodes = new Set(['1', '2', '4', '14']);
 
-/** From its first message to its first answer: a stream would cover its lane for as long as it lives. */
+/**
+ * Records a gRPC call from its first request to its first response. A long-lived stream would otherwise cover
+ * the whole lane.
+ */
 function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): void {
   const path = String(stream.sentHeaders[':path']);
   let end: EndCall | undefined;
-  let asked: Buffer;
-  const once = (name: 'write' | 'push', look: (bytes: Buffer) => unknown): void => {
+  let requestBytes: Buffer;
+  const once = (name: 'write' | 'push', onBytes: (bytes: Buffer) => unknown): void => {
     stream[name] = (...args: unknown[]): boolean => {
       stream[name] = Object.getPrototypeOf(stream)[name];
-      if (args[0] !== null) look(args[0] as Buffer);
+      if (args[0] !== null) onBytes(args[0] as Buffer);
       return Reflect.apply(stream[name], stream, args) as boolean;
     };
   };
   once(
     'write',
-    (bytes) => (end = beginCall(describe(path, (asked = bytes)) ?? path.replace(/^.*\.|^\//, ''))),
+    (bytes) => (end = beginCall(describe(path, (requestBytes = bytes)) ?? path.replace(/^.*\.|^\//, ''))),
   );
-  once('push', (bytes) => end?.('ok', describe(path, asked, bytes) ?? 'ok'));
+  once('push', (bytes) => end?.('ok', describe(path, requestBytes, bytes) ?? 'ok'));
   const onStatus = ({
     'grpc-status': code,
     'grpc-message': message = '',
@@ -218,12 +227,12 @@ function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): v
     'grpc-message'?: string;
   }): void => {
     if (code !== undefined)
-      end?.(code === '0' ? 'ok' : openCodes.has(code) ? 'unknown' : 'fail', message.replaceAll('%20', ' '));
+      end?.(code === '0' ? 'ok' : indefiniteCodes.has(code) ? 'unknown' : 'fail', message.replaceAll('%20', ' '));
   };
   stream
     .on('response', onStatus)
     .on('trailers', onStatus)
-    .on('close', () => end?.('unknown', 'no answer'));
+    .on('close', () => end?.('unknown', 'no response'));
 }
 
 export function installCalls(describeGrpc: GrpcDescriber): void {

@@ -69,7 +69,9 @@ export class Channel<Other> {
     this.send({ error: { name, message, stack } });
   }
 
-  /** Reports that this thread is busy but not stuck. `isSlow` announces a long wait for the next heartbeat. */
+  /**
+   * Reports that this thread is busy but not stuck. `isSlow` announces a long wait for the next heartbeat.
+   */
   heartbeat(isSlow = false): void {
     Atomics.store(this.end.shared, slowFlag, Number(isSlow));
     Atomics.add(this.end.shared, heartbeatCount, 1);

@@ -20,7 +20,10 @@ export class Connection {
   private readonly id: number;
   private readonly subscription: number;
   private readonly unsent: Buffer[] = [];
-  /** A lower bound of the free window. The world is asked for the true value only when this runs out. */
+  /**
+   * A lower bound of the free window. The exact value is fetched from the world's thread only when this runs
+   * out.
+   */
   private windowBytes = tcpWindowBytes;
 
   constructor(
@@ -47,7 +50,7 @@ export class Connection {
   /** Calls `then` when there is room for more. */
   write(bytes: Buffer, then: () => void): void {
     const { process, id } = this;
-    if (this.unsent.push(bytes) === 1) process.whenQuiet.push(() => this.flush());
+    if (this.unsent.push(bytes) === 1) process.onIdle.push(() => this.flush());
     this.windowBytes -= bytes.length;
     if (this.windowBytes < 0 && !process.isOver) {
       this.flush();

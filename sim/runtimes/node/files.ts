@@ -1,21 +1,27 @@
-/** The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem. */
+/**
+ * The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem.
+ */
 import real from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
 import { type FileEntry, isWithin, type LowerLayer } from '../../world/disk/filesystem.ts';
 
-/** The nearest folder above a file that has a package.json; its own if there is none. */
+/** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */
 export function packageOf(file: string): string {
   for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder))
     if (real.existsSync(join(folder, 'package.json'))) return folder;
   return dirname(file);
 }
 
-/** Where a program sees real folders: the same on everybody's machine, or digests would differ. */
+/**
+ * Maps real directories to simulated paths. These paths are the same on every host, or digests would differ.
+ */
 export class Mounts implements LowerLayer {
   private readonly folders = new Map<string, string>();
   private readonly onAdd: ((path: string, folder: string) => void) | undefined;
 
-  /** The worker decides what is mounted, and keeps a copy in the world's thread up to date through `onAdd`. */
+  /**
+   * The worker decides what is mounted, and keeps a copy in the world's thread up to date through `onAdd`.
+   */
   constructor(onAdd?: (path: string, folder: string) => void) {
     this.onAdd = onAdd;
   }
@@ -26,38 +32,38 @@ export class Mounts implements LowerLayer {
   }
 
   find(path: string): FileEntry | null {
-    const file = this.realOf(path);
+    const file = this.realPathOf(path);
     if (file === null || !real.existsSync(file)) return null;
     const stats = real.statSync(file);
     return { isDirectory: stats.isDirectory(), size: stats.size };
   }
 
   list(path: string): string[] {
-    return real.readdirSync(this.realOf(path) as string);
+    return real.readdirSync(this.realPathOf(path) as string);
   }
 
   read(path: string): Uint8Array {
-    return real.readFileSync(this.realOf(path) as string);
+    return real.readFileSync(this.realPathOf(path) as string);
   }
 
-  /** A package outside of the project is mounted when its first file is loaded. */
-  seenAs(file: string): string {
-    for (const [seen, folder] of this.folders)
-      if (file.startsWith(folder + sep)) return posix.join(seen, ...relative(folder, file).split(sep));
+  /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */
+  simulatedPathOf(file: string): string {
+    for (const [mountPoint, folder] of this.folders)
+      if (file.startsWith(folder + sep)) return posix.join(mountPoint, ...relative(folder, file).split(sep));
     const outer = /^.*?[\\/]node_modules(?=[\\/])/.exec(file)?.[0];
-    const seen = `/packages-${this.folders.size}`;
-    this.add(outer === undefined ? seen : `${seen}/node_modules`, outer ?? packageOf(file));
-    return this.seenAs(file);
+    const mountPoint = `/packages-${this.folders.size}`;
+    this.add(outer === undefined ? mountPoint : `${mountPoint}/node_modules`, outer ?? packageOf(file));
+    return this.simulatedPathOf(file);
   }
 
-  realOf(path: string): string | null {
-    for (const [seen, folder] of this.folders)
-      if (isWithin(path, seen)) return join(folder, path.slice(seen.length));
+  realPathOf(path: string): string | null {
+    for (const [mountPoint, folder] of this.folders)
+      if (isWithin(path, mountPoint)) return join(folder, path.slice(mountPoint.length));
     return null;
   }
 
-  /** The text with paths as the program sees them. */
-  hidden(text: string): string {
-    return [...this.folders].reduce((now, [seen, folder]) => now.replaceAll(folder + sep, `${seen}/`), text);
+  /** Replaces the real paths in a string with simulated paths. */
+  hideRealPaths(text: string): string {
+    return [...this.folders].reduce((now, [mountPoint, folder]) => now.replaceAll(folder + sep, `${mountPoint}/`), text);
   }
 }

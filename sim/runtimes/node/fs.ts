@@ -1,10 +1,11 @@
 /**
- * Node's `fs` on a machine's files. Each call is written once, as the system calls that it makes:
+ * Node's `fs` on a simulated machine's files. Each function is implemented once, as a sequence of system
+ * calls:
  *
- *     writeFile    open, which empties the file  |  write  |  sync, if asked for  |  close
+ *     writeFile    open and truncate  |  write  |  sync, if `flush` is set  |  close
  *
- * `writeFileSync` makes them at once. With a callback or a promise, time passes at each bar, and a crash may come between two. Streams are Node's
- * own, on these calls.
+ * `writeFileSync` performs all steps at once. In the callback and Promise forms, virtual time passes at each
+ * `|`, so a crash can fall between two steps. Streams are Node's own classes on top of these functions.
  */
 import { EventEmitter } from 'node:events';
 import real, { type PathLike } from 'node:fs';
@@ -15,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { getSystemErrorMap, promisify, types } from 'node:util';
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import type { FileSystem } from '../../world/disk/filesystem.ts';
-import { type Callback, type Hold, type NodeProcess, refusal } from './process.ts';
+import { type Callback, type ActiveHandle, type NodeProcess, notSimulatedStub } from './process.ts';
 import { createProxy, dispatch } from './protocol.ts';
 import { abortError } from './time.ts';
 
@@ -90,7 +91,10 @@ function bytesOf(data: unknown, encoding?: BufferEncoding): Buffer {
   throw Object.assign(error, { code: 'ERR_INVALID_ARG_TYPE' });
 }
 
-/** Of `read` and `write`: `(bytes, offset, length, position)` or `(bytes, options)`. Position -1: where the file stands. */
+/**
+ * Parses the arguments of `read` and `write`: `(bytes, offset, length, position)` or `(bytes, options)`.
+ * Position -1 means the current file position.
+ */
 function spanOf(view: unknown, [first, length, position]: unknown[]): [Buffer, number] {
   const span = (
     typeof first === 'object' && first !== null ? first : { offset: first, length, position }
@@ -99,10 +103,10 @@ function spanOf(view: unknown, [first, length, position]: unknown[]): [Buffer, n
   return [bytesOf(view).subarray(offset, offset + (span.length ?? Infinity)), Number(span.position ?? -1)];
 }
 
-/** Yields nothing between two system calls, and a path to wait for its sync. */
+/** Yields undefined between two system calls, or a path to wait until that file is synced. */
 type Steps<Result = void> = Generator<string | undefined, Result>;
 
-/** Every public method is the function of `fs` by that name. */
+/** Each public method implements the `fs` function of the same name. */
 class Calls {
   readonly #files: Files;
   readonly #process: NodeProcess;
@@ -355,28 +359,28 @@ function* stepsOf(calls: Calls, name: string, args: readonly unknown[]): Steps<u
   return types.isGeneratorObject(result) ? yield* result as Steps<unknown> : result;
 }
 
-function atOnce(files: Files, steps: Steps<unknown>): unknown {
+function runSync(files: Files, steps: Steps<unknown>): unknown {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value;
     if (step.value !== undefined) files.syncNow(step.value);
   }
 }
 
-function inTurns(
+function runAsync(
   process: NodeProcess,
   steps: Steps<unknown>,
   then: Callback,
   failed: Error | null = null,
 ): void {
   if (process.isOver) return;
-  const goOn = (error?: Error): void => inTurns(process, steps, then, error);
+  const resume = (error?: Error): void => runAsync(process, steps, then, error);
   try {
     const step = failed === null ? steps.next() : steps.throw(failed);
     if (step.done === true) process.later(() => then(null, step.value));
-    else if (step.value === undefined) process.later(goOn);
+    else if (step.value === undefined) process.later(resume);
     else {
       const synced = process.awaited((code: DiskErrorCode | null) =>
-        goOn(code === null ? undefined : fileError(code, 'fsync')),
+        resume(code === null ? undefined : fileError(code, 'fsync')),
       );
       process.system.send.sync(step.value, process.registerOnce(synced));
     }
@@ -385,14 +389,14 @@ function inTurns(
   }
 }
 
-/** The module's members that are no calls as they are, the others refused. */
-function refusedOf(module: object, prefix: string): Record<string, unknown> {
+/** Copies a module, replacing each function with a stub that reports it as not simulated. */
+function stubModule(module: object, prefix: string): Record<string, unknown> {
   const isCall = (name: string, value: unknown): boolean =>
     /^[a-z]/.test(name) && typeof value === 'function';
   return Object.fromEntries(
     Object.entries(module).map(([name, value]) => [
       name,
-      isCall(name, value) ? refusal(prefix + name) : value,
+      isCall(name, value) ? notSimulatedStub(prefix + name) : value,
     ]),
   );
 }
@@ -411,13 +415,13 @@ const countNames: Readonly<Record<string, string>> = {
 export function fsOf(process: NodeProcess): object {
   const files = filesOf(process);
   const calls = new Calls(files, process);
-  const fs = refusedOf(real, 'fs.');
-  const promises = refusedOf(real.promises, 'fs.promises.');
+  const fs = stubModule(real, 'fs.');
+  const promises = stubModule(real.promises, 'fs.promises.');
   const withCallback = (name: string, ...args: unknown[]): void => {
     const then = typeof args.at(-1) === 'function' ? (args.pop() as Callback) : () => undefined;
     if (name === 'read' && !ArrayBuffer.isView(args[1]))
       args.splice(1, 0, (args[1] as { buffer?: unknown } | undefined)?.buffer ?? Buffer.alloc(16_384));
-    inTurns(
+    runAsync(
       process,
       stepsOf(calls, name, args),
       name in countNames ? (error, bytes) => then(error, bytes, args[1]) : then,
@@ -432,7 +436,7 @@ export function fsOf(process: NodeProcess): object {
       }),
     );
   for (const name of Object.getOwnPropertyNames(Calls.prototype).slice(1)) {
-    fs[`${name}Sync`] = (...args: unknown[]) => atOnce(files, stepsOf(calls, name, args));
+    fs[`${name}Sync`] = (...args: unknown[]) => runSync(files, stepsOf(calls, name, args));
     fs[name] = Object.assign(withCallback.bind(null, name), {
       [promisify.custom]: promised.bind(null, name),
     });
@@ -490,7 +494,7 @@ function watcherOf(
   options: Options | undefined,
   listener: unknown,
 ): object {
-  const hold: Hold = { what: 'operation' };
+  const hold: ActiveHandle = { what: 'operation' };
   const watcher = new EventEmitter();
   const onChange = process.register((event: string, path: string) => {
     const isBelow =
@@ -501,16 +505,16 @@ function watcherOf(
   let isOpen = true;
   process.system.send.watchFiles(onChange);
   if (typeof listener === 'function') watcher.on('change', listener as Callback);
-  if (options?.persistent !== false) process.holds.add(hold);
+  if (options?.persistent !== false) process.activeHandles.add(hold);
   return Object.assign(watcher, {
-    ref: () => (process.holds.add(hold), watcher),
-    unref: () => (process.holds.delete(hold), watcher),
+    ref: () => (process.activeHandles.add(hold), watcher),
+    unref: () => (process.activeHandles.delete(hold), watcher),
     close(): void {
       if (!isOpen) return;
       isOpen = false;
       process.system.send.unwatchFiles(onChange);
       process.unregister(onChange);
-      process.holds.delete(hold);
+      process.activeHandles.delete(hold);
       watcher.emit('close');
     },
   });

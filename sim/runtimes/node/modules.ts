@@ -1,8 +1,10 @@
 /**
- * What a program finds when it starts: its modules, its `process` and `console`, its globals. Each start has its own; only the compiled code is kept.
+ * A program's environment: its modules, `process`, `console` and globals. Each process gets new instances,
+ * and only compiled code is cached.
  *
- * All processes share one realm, so that an error from `net` is an `instanceof Error` everywhere. What a program sets on `globalThis` or on one of
- * Node's modules is kept for that process alone. What it does to a built-in prototype, all see.
+ * All processes share one realm, so an error from `net` is an `instanceof Error` everywhere. Changes to
+ * `globalThis` or to a built-in module are private to the process. Changes to a built-in prototype are
+ * shared.
  */
 import asyncHooks from 'node:async_hooks';
 import { Console } from 'node:console';
@@ -31,8 +33,8 @@ import {
   currentOrNone,
   Exit,
   type NodeProcess,
-  refusal,
-  showLife,
+  notSimulatedStub,
+  sendHeartbeat,
 } from './process.ts';
 import { clearMarks, timerFunctions, timerPromises } from './time.ts';
 
@@ -48,32 +50,38 @@ const compiledFiles = new Map<
 const namespaces = new WeakSet();
 const resolvedNames = new Map<string, string>();
 
-/** Node would load it for real, and once. The name is as long as the word, so that columns stay. */
+/**
+ * Redirects `import()` to the simulated loader, since Node would load the module only once for all processes.
+ * `__load` is as long as `import`, which preserves column numbers.
+ */
 const withOwnImport = (code: string): string =>
   code.replace(/(?<![.\w$'"`])import(?=\((?![^()\n]*\)\s*\{))/g, '__load');
 
-/** `loaded`: the modules in ESM that a process has. Throws UsageError if it can't be bundled. */
-export function compiled(file: string, loaded: ReadonlySet<string> = new Set()): Callback {
+/**
+ * Compiles a module, with caching. `loaded` has the ES modules that the process has already loaded. Throws
+ * UsageError if bundling fails.
+ */
+export function compileModule(file: string, loaded: ReadonlySet<string> = new Set()): Callback {
   const known = compiledFiles.get(file) ?? [];
   const fitting = known.find(({ met, without }) =>
     met.every((each) => loaded.has(each) === without.has(each)),
   );
   if (fitting !== undefined) return fitting.run;
   // Bundling in the middle of a turn does not count against the turn's time limit.
-  showLife(true);
+  sendHeartbeat(true);
   try {
-    const made = isCommonJs(file) ? { run: compileAlone(file), met: [] } : compileBundle(file, loaded);
+    const made = isCommonJs(file) ? { run: compileCommonJs(file), met: [] } : compileBundle(file, loaded);
     compiledFiles.set(file, [...known, { ...made, without: new Set(loaded) }]);
     return made.run;
   } finally {
-    showLife();
+    sendHeartbeat();
   }
 }
 
-function compileAlone(file: string): Callback {
+function compileCommonJs(file: string): Callback {
   if (file.endsWith('.node'))
     throw new Error(
-      `${file.replace(/.*node_modules[\\/]/, '')} is a native add-on, which can't be simulated: take a package in pure JavaScript`,
+      `${file.replace(/.*node_modules[\\/]/, '')} is a native add-on, which can't be simulated: use a pure JavaScript package`,
     );
   const text = readFileSync(file, 'utf8');
   if (file.endsWith('.json'))
@@ -84,7 +92,7 @@ function compileAlone(file: string): Callback {
 function compileBundle(file: string, loaded: ReadonlySet<string>) {
   const bundled = bundle({ file, target: 'program', loaded: [...loaded] });
   if ('error' in bundled) throw new UsageError(`${file} can't be bundled: ${bundled.error}`);
-  // As a module, for only then does Node read its source map.
+  // Compile it as a module, because only then does Node read its source map.
   const make = (sort: string) => {
     const module = new Module(file) as Module & {
       _compile(code: string, file: string, format: string): void;
@@ -102,14 +110,14 @@ function compileBundle(file: string, loaded: ReadonlySet<string>) {
 
 // --- for each process
 
-/** What a process is started with. */
-export interface Start {
+/** The entry module, arguments and environment of a process. */
+export interface ProgramOptions {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** What a program knows as `module`. */
+/** The object that a program sees as `module`. */
 interface LoadedModule {
   exports: object;
   /** A Promise if the module has a top-level await. */
@@ -120,12 +128,12 @@ interface LoadedModule {
 class Modules {
   readonly mounts: Mounts;
   private readonly process: NodeProcess;
-  private readonly start: Start;
+  private readonly start: ProgramOptions;
   private readonly cache: Record<string, LoadedModule> = {};
   private readonly loadedEsm = new Set<string>();
   private readonly builtins = new Map<string, object>();
 
-  constructor(process: NodeProcess, start: Start) {
+  constructor(process: NodeProcess, start: ProgramOptions) {
     this.process = process;
     this.start = start;
     this.mounts = new Mounts(process.system.send.mount);
@@ -136,12 +144,12 @@ class Modules {
     return this.builtin('fs') as typeof NodeFs;
   }
 
-  /** `file` is real. */
+  /** Loads a module, or returns it from the cache. `file` is a real path. */
   module(file: string, parent: object | null = null): LoadedModule {
-    const filename = this.mounts.seenAs(file);
+    const filename = this.mounts.simulatedPathOf(file);
     const cached = this.cache[filename];
     if (cached !== undefined) return cached;
-    const run = compiled(file, this.loadedEsm);
+    const run = compileModule(file, this.loadedEsm);
     const path = posix.dirname(filename);
     const module: LoadedModule = (this.cache[filename] = { exports: {} });
     const require = this.requireFrom(file, module);
@@ -167,7 +175,7 @@ class Modules {
 
   private register(file: string, exports: object): void {
     const { process, cache } = this;
-    const filename = this.mounts.seenAs(file);
+    const filename = this.mounts.simulatedPathOf(file);
     if (this.loadedEsm.has(file))
       process.system.send.notSimulated(
         msg(
@@ -188,18 +196,18 @@ class Modules {
     return namespaces.has(module.exports) ? module.exports : { ...module.exports, default: module.exports };
   }
 
-  private realOf(name: string): string {
+  private realPathOf(name: string): string {
     const path = name.startsWith('file:') ? fileURLToPath(name) : name;
-    return this.mounts.realOf(path) ?? path;
+    return this.mounts.realPathOf(path) ?? path;
   }
 
   private resolve(name: string, from: string): string {
-    const key = `${from}\n${this.realOf(name)}`;
+    const key = `${from}\n${this.realPathOf(name)}`;
     if (!resolvedNames.has(key)) {
-      // TypeScript names its files by what they would be compiled to.
-      const source = absolute(from, '..', this.realOf(name)).replace(/(?:\.js)?$/, '.ts');
+      // TypeScript sources import each other by the `.js` name of their compiled output.
+      const source = absolute(from, '..', this.realPathOf(name)).replace(/(?:\.js)?$/, '.ts');
       const isSource = /^(?:[./]|file:)/.test(name) && from.endsWith('ts') && existsSync(source);
-      resolvedNames.set(key, isSource ? source : createRequire(from).resolve(this.realOf(name)));
+      resolvedNames.set(key, isSource ? source : createRequire(from).resolve(this.realPathOf(name)));
     }
     return resolvedNames.get(key) as string;
   }
@@ -210,12 +218,12 @@ class Modules {
     const require = (name: string): unknown =>
       isBuiltin(name) ? this.builtin(name) : this.module(this.resolve(name, file), parent).exports;
     const resolve = (name: string): string =>
-      isBuiltin(name) ? name : mounts.seenAs(this.resolve(name, file));
-    return Object.assign(require, { resolve, cache, extensions: {}, main: cache[mounts.seenAs(program)] });
+      isBuiltin(name) ? name : mounts.simulatedPathOf(this.resolve(name, file));
+    return Object.assign(require, { resolve, cache, extensions: {}, main: cache[mounts.simulatedPathOf(program)] });
   }
 
   private metaOf(file: string): object {
-    const filename = this.mounts.seenAs(file);
+    const filename = this.mounts.simulatedPathOf(file);
     const resolve = (name: string): string => pathToFileURL(this.requireFrom(file, null).resolve(name)).href;
     return {
       url: pathToFileURL(filename).href,
@@ -227,8 +235,8 @@ class Modules {
     };
   }
 
-  builtin(asked: string): object {
-    const name = asked.replace(/^node:/, '');
+  builtin(specifier: string): object {
+    const name = specifier.replace(/^node:/, '');
     if (!this.builtins.has(name)) this.builtins.set(name, this.makeBuiltin(name));
     return this.builtins.get(name) as object;
   }
@@ -244,13 +252,13 @@ class Modules {
     if (name === 'module')
       return {
         ...real,
-        createRequire: (from: unknown) => this.requireFrom(this.realOf(String(from)), null),
-        register: refusal('module.register'),
+        createRequire: (from: unknown) => this.requireFrom(this.realPathOf(String(from)), null),
+        register: notSimulatedStub('module.register'),
       };
     if (typeof real === 'function') return real;
     const members = {
       ...Object.getOwnPropertyDescriptors(real),
-      ...Object.getOwnPropertyDescriptors(differences(name, real, process)),
+      ...Object.getOwnPropertyDescriptors(overridesFor(name, real, process)),
     };
     return Object.create(Object.getPrototypeOf(real), members);
   }
@@ -258,10 +266,10 @@ class Modules {
 
 const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
 
-/** What a program's copy of one of Node's modules has in place of the real thing. */
-function differences(name: string, real: object, process: NodeProcess): object {
+/** Returns the exports that replace the real ones in a program's copy of a built-in module. */
+function overridesFor(name: string, real: object, process: NodeProcess): object {
   const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
-    Object.fromEntries(names.map((each) => [each, refusal(`${name}.${each}`, instead)]));
+    Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
   switch (name) {
     case 'child_process':
       return refused(ownMachine);
@@ -288,43 +296,45 @@ function differences(name: string, real: object, process: NodeProcess): object {
         parseArgs: (config: object) => parseArgs({ args: process.api.argv?.slice(2), ...config }),
       };
     case 'async_hooks':
-      return { AsyncLocalStorage: OwnStorage };
+      return { AsyncLocalStorage: ProcessLocalStorage };
     case 'diagnostics_channel':
-      return { subscribe: subscribeAlone, unsubscribe: unsubscribeAlone };
+      return { subscribe: subscribePerProcess, unsubscribe: unsubscribePerProcess };
     default:
       return {};
   }
 }
 
-/** It hears what its own process publishes, for as long as that lives. */
-function subscribeAlone(name: string, listener: Callback): void {
+/** Subscribes to a diagnostics channel for this process only, until the process ends. */
+function subscribePerProcess(name: string, listener: Callback): void {
   const process = current();
   const own: Callback = (...args) => currentOrNone() === process && listener(...args);
   subscribe(name, own);
   process.own(subscriptions).push({ name, listener, own });
-  process.leftovers.add(() => unsubscribe(name, own));
+  process.cleanups.add(() => unsubscribe(name, own));
 }
 
 const subscriptions = (): { name: string; listener: Callback; own: Callback }[] => [];
 
-function unsubscribeAlone(name: string, listener: Callback): boolean {
+function unsubscribePerProcess(name: string, listener: Callback): boolean {
   return current()
     .own(subscriptions)
     .some((each) => each.name === name && each.listener === listener && unsubscribe(name, each.own));
 }
 
-/** Node would carry it along with every promise of every later run. */
-class OwnStorage extends asyncHooks.AsyncLocalStorage<unknown> {
+/**
+ * Disables itself when the process ends. Otherwise Node would propagate it to every Promise of later runs.
+ */
+class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
   constructor(...args: []) {
     super(...args);
     current().keepsContext = true;
-    current().leftovers.add(() => this.disable());
+    current().cleanups.add(() => this.disable());
   }
 }
 
 // --- process and console
 
-/** Gives the process a signal, in its turn. */
+/** Delivers a signal. Call it during the process's turn. */
 export function signal(process: NodeProcess, name: NodeJS.Signals): void {
   const number = constants.signals[name];
   if (name === 'SIGKILL' || !process.api.emit(name, name, number)) process.end(128 + number);
@@ -338,7 +348,7 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
   return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
 }
 
-function furnish(process: NodeProcess, modules: Modules, { program, args, env }: Start): void {
+function populateProcessApi(process: NodeProcess, modules: Modules, { program, args, env }: ProgramOptions): void {
   const { api, spec } = process;
   const pid = 1000 * spec.machine + spec.incarnation;
   const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
@@ -359,7 +369,7 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env }:
     {
       [Symbol.toStringTag]: 'process',
       env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, String(value)) }),
-      argv: ['/usr/bin/node', modules.mounts.seenAs(program), ...args],
+      argv: ['/usr/bin/node', modules.mounts.simulatedPathOf(program), ...args],
       execPath: '/usr/bin/node',
       execArgv: [],
       pid,
@@ -374,7 +384,7 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env }:
       memoryUsage: Object.assign(() => ({ ...memory }), { rss: () => memory.rss }),
       cpuUsage: () => ({ user: 0, system: 0 }),
       resourceUsage: () => Object.fromEntries(Object.keys(thread.resourceUsage()).map((name) => [name, 0])),
-      getActiveResourcesInfo: () => [...process.holds].map(({ what }) => what),
+      getActiveResourcesInfo: () => [...process.activeHandles].map(({ what }) => what),
       umask: () => 0o022,
       ...Object.fromEntries(['getuid', 'geteuid', 'getgid', 'getegid'].map((name) => [name, () => 1000])),
       setSourceMapsEnabled: () => undefined,
@@ -382,7 +392,7 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env }:
       loadEnvFile: (path = '.env') =>
         Object.assign(variables, parseEnv(modules.fs.readFileSync(path, 'utf8')), { ...variables }),
       emitWarning: (warning: string | Error) => process.system.send.log('warning', String(warning)),
-      dlopen: refusal(
+      dlopen: notSimulatedStub(
         'process.dlopen',
         msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),
       ),
@@ -433,12 +443,15 @@ type Properties = Record<PropertyKey, unknown>;
 const realm: Properties = globalThis;
 const globalsOf = () => new Map<PropertyKey, unknown>();
 const modulesOf = new WeakMap<NodeProcess, Modules>();
-const separated = new Set<PropertyKey>();
+const isolatedGlobals = new Set<PropertyKey>();
 
-/** From now on each process has its own of this name; until it sets one, it has `otherwise`. */
-function separate(name: PropertyKey, otherwise?: () => unknown): void {
-  if (separated.has(name)) return;
-  separated.add(name);
+/**
+ * Makes a global private to each process. Until a process sets it, reads return `otherwise()` or the
+ * original.
+ */
+function isolateGlobal(name: PropertyKey, otherwise?: () => unknown): void {
+  if (isolatedGlobals.has(name)) return;
+  isolatedGlobals.add(name);
   const shared = otherwise === undefined ? realm[name] : undefined;
   Object.defineProperty(realm, name, {
     configurable: true,
@@ -453,13 +466,16 @@ function separate(name: PropertyKey, otherwise?: () => unknown): void {
 }
 
 /**
- * What a program knows as `globalThis`. Its own object holds what it has set. Under symbols it has nothing else: there libraries look for
- * another copy of themselves, and from Node 22 on undici would find Node's, with one pool and one timer for all machines and all runs.
+ * Creates a process's `globalThis`, a proxy that stores what the program sets.
+ *
+ * Symbol keys do not fall through to the real global. Libraries use them to find other copies of themselves.
+ * From Node 22, undici would find Node's own copy, and share one pool and one timer across all machines and
+ * runs.
  */
 function globalOf(process: NodeProcess): object {
   const put = (own: Properties, name: string | symbol): boolean => {
     if (typeof name === 'symbol') return true;
-    separate(name);
+    isolateGlobal(name);
     process.own(globalsOf).set(name, own[name]);
     return true;
   };
@@ -478,13 +494,19 @@ function globalOf(process: NodeProcess): object {
   );
 }
 
-/** Node's own `fetch` is undici, too, but one for all: its pools and timers would be shared between machines. */
+/**
+ * Loads a private undici for the process. Node's built-in `fetch` would share pools and timers between
+ * machines.
+ */
 function undiciOf(process: NodeProcess): Properties | undefined {
   return modulesOf.get(process)?.module(requireReal.resolve('undici/index-fetch.js')).exports as
     Properties | undefined;
 }
 
-/** Node stamps events and files by a clock that it keeps to itself. An event gets its time when it is first asked for it. */
+/**
+ * Makes `Event` and `File` timestamps use the machine's clock instead of Node's internal one. An event gets
+ * its timestamp when that is first read.
+ */
 function stampWithMachinesTime(): void {
   const stamps = new WeakMap<object, number>();
   Object.defineProperty(Event.prototype, 'timeStamp', {
@@ -503,7 +525,9 @@ function stampWithMachinesTime(): void {
   });
 }
 
-/** Keeps runs apart in what programs commonly set for the whole thread, such as implicit globals. */
+/**
+ * Isolates runs from each other's thread-wide state, such as implicit globals and `Error.stackTraceLimit`.
+ */
 export class SharedGlobals {
   private readonly initialNames = new Set(Object.keys(realm));
   private readonly restoreInitial = this.save();
@@ -527,7 +551,7 @@ export class SharedGlobals {
 
   /** Removes the added globals. Returns a function that restores them and the settings. */
   private save(): () => void {
-    const names = Object.keys(realm).filter((name) => !this.initialNames.has(name) && !separated.has(name));
+    const names = Object.keys(realm).filter((name) => !this.initialNames.has(name) && !isolatedGlobals.has(name));
     const added = names.map((name) => [name, realm[name]] as const);
     const stacks = {
       stackTraceLimit: Error.stackTraceLimit,
@@ -536,7 +560,7 @@ export class SharedGlobals {
     const { defaultMaxListeners } = EventEmitter;
     for (const name of names) delete realm[name];
     return () => {
-      for (const [name, value] of added) if (!separated.has(name)) realm[name] = value;
+      for (const [name, value] of added) if (!isolatedGlobals.has(name)) realm[name] = value;
       Object.assign(Error, stacks);
       Object.assign(EventEmitter, { defaultMaxListeners });
     };
@@ -545,25 +569,25 @@ export class SharedGlobals {
 
 /** Gives each process its own globals. */
 export function installGlobals(): SharedGlobals {
-  realm['BroadcastChannel'] = refusal('BroadcastChannel');
+  realm['BroadcastChannel'] = notSimulatedStub('BroadcastChannel');
   Object.assign(Atomics, {
-    waitAsync: refusal('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
+    waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
   });
   stampWithMachinesTime();
-  for (const name of ['process', 'console', 'global', 'globalThis']) separate(name);
+  for (const name of ['process', 'console', 'global', 'globalThis']) isolateGlobal(name);
   for (const name of ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket'])
-    if (name in realm) separate(name, () => currentOrNone()?.own(undiciOf)?.[name]);
+    if (name in realm) isolateGlobal(name, () => currentOrNone()?.own(undiciOf)?.[name]);
   // For `path.resolve`.
   const folder = thread.cwd();
   thread.cwd = () => currentOrNone()?.api.cwd?.() ?? folder;
   return new SharedGlobals();
 }
 
-/** Runs the program's first module, in the first turn of its process. */
-export function startProgram(process: NodeProcess, start: Start): void {
+/** Runs the program's entry module, in the first turn of its process. */
+export function startProgram(process: NodeProcess, start: ProgramOptions): void {
   const modules = new Modules(process, start);
   modulesOf.set(process, modules);
-  furnish(process, modules, start);
+  populateProcessApi(process, modules, start);
   const global = globalOf(process);
   process
     .own(globalsOf)

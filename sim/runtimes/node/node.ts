@@ -1,9 +1,9 @@
 /**
- * The `node` runtime, for unmodified Node programs. The world stays in the caller's thread, and a worker thread
- * executes the programs' code (protocol.ts).
+ * The `node` runtime, for unmodified Node programs. The world stays in the caller's thread, and a worker
+ * thread executes the programs' code (protocol.ts).
  *
  *     the world's thread   node, supervisor, system_calls, remote_process, session
- *     the worker           thread, process, modules, time, chance, sockets, connection, fs, calls
+ *     the worker           thread, process, modules, time, nondeterminism, sockets, connection, fs, calls
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, posix, resolve } from 'node:path';
@@ -19,7 +19,10 @@ import { NodeRuntime } from './supervisor.ts';
 
 /** Options of `node`. */
 export interface NodeOptions {
-  /** The number of machines (default 1). Several are called `NAME-1`, `NAME-2`, ..., and `NAME` resolves to all. */
+  /**
+   * The number of machines (default 1). Several are called `NAME-1`, `NAME-2`, ..., and `NAME` resolves to
+   * all.
+   */
   readonly count?: number;
   /** All of `process.env`, besides HOSTNAME and HOME. */
   readonly env?: Readonly<Record<string, string>>;
@@ -57,8 +60,8 @@ const optionsSchema = z
   .partial();
 
 /**
- * Runs a Node program: TypeScript or JavaScript, ESM or CommonJS. The path is relative to the calling file, or
- * else to the working directory. Throws UsageError if the file does not exist or an option is invalid.
+ * Runs a Node program: TypeScript or JavaScript, ESM or CommonJS. The path is relative to the calling file,
+ * or else to the working directory. Throws UsageError if the file does not exist or an option is invalid.
  *
  * @example
  * machines: { worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }) }
@@ -88,7 +91,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       const runtime = new NodeRuntime(context, { program: file, args, env }, mayFail);
       for (const machine of context.spawn(runtime, restart))
         writeFiles(new ProcessHost(world, machine, () => undefined), files);
-      return { finalReads: () => runtime.reportUnanswered(absent), dispose: () => session.close() };
+      return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };
     },
   };
 }
@@ -105,7 +108,7 @@ function findProgram(program: string, stack: string | undefined): string {
   const candidates = [...new Set([resolve(folder, program), resolve(program)])];
   const found = candidates.find((path) => existsSync(path));
   if (found === undefined)
-    throw new UsageError(`node('${program}'): there is no ${candidates.join(', nor ')}.`);
+    throw new UsageError(`node('${program}'): file not found: ${candidates.join(' or ')}.`);
   return realpathSync(found);
 }
 

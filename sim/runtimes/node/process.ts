@@ -1,13 +1,16 @@
 /**
- * A Node process in a world, from one start to its end, and how it takes turns with all others in one thread.
+ * A simulated Node process. All processes share one thread and run in turns:
  *
- *     the world's next event is for a process  ->  it is `current`  ->  its callback  ->  Node's own loop turns until it is quiet
+ *     the world has an event for a process -> it becomes `current` -> its callback runs
+ *     -> Node's event loop runs until it is idle
  *
- * Promises, ticks, streams and Node's parsers run as they are, within the turn. Whatever would outlast it (a timer, a socket, a file, the thread
- * pool) is the world's, and comes back as an event. So nothing of one process ever runs in the turn of another, and a plain variable can say whose
- * clock `Date.now()` reads. No time passes within a turn.
+ * Promises, ticks, streams and Node's parsers run unmodified within the turn. Anything that would outlast the
+ * turn (a timer, a socket, a file, the thread pool) is simulated, and completes in a later event. So one
+ * process's code never runs in another's turn, and a single variable determines whose clock `Date.now()`
+ * reads. No virtual time passes within a turn.
  *
- * A process that has ended may still have promises under way. They run out, and reach nobody.
+ * A process that has ended may still have pending Promises. They settle, but their system calls have no
+ * effect.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
@@ -53,16 +56,18 @@ export type ProcessApi = EventEmitter &
   Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'argv' | 'stdout' | 'stderr'>>;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
-export interface Hold {
+export interface ActiveHandle {
   readonly what: 'timer' | 'socket' | 'server' | 'operation';
-  /** Has the stack of who made it. */
-  readonly made?: Error | undefined;
+  /** An error whose stack shows where the handle was created. */
+  readonly createdAt?: Error | undefined;
 }
 
 /** Unwinds the stack of `process.exit`. */
 export class Exit extends Error {}
 
-/** What Node's thread pool takes for a file or a hash: at least so long, and as much again on average. */
+/**
+ * The minimum duration of a thread pool operation. An exponential delay with the same mean is added to it.
+ */
 const operationNs = 100_000;
 
 export class NodeProcess {
@@ -70,28 +75,34 @@ export class NodeProcess {
   readonly system = this.remote<SystemCalls>();
   readonly name: string;
   readonly random: RandomStream;
-  /** On its machine's clock. */
+  /** The start time, on the machine's clock. */
   readonly startedNs: number;
   /** The machine's clocks during the current turn. */
   nowNs: number;
   wallMs = 0;
-  /** What the program knows as `process`. */
+  /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
-  readonly holds = new Set<Hold>();
-  /** Done once, when the present turn is quiet. */
-  readonly whenQuiet: (() => void)[] = [];
-  /** What Node would not let go of by itself: done in a last turn. */
-  readonly leftovers = new Set<() => void>();
-  /** Turns of Node's loop without news after which it is quiet. HTTP/2 does work of its own between them. */
-  quietTurns = 1;
-  /** It has an AsyncLocalStorage, so callbacks must remember where they came from. */
+  readonly activeHandles = new Set<ActiveHandle>();
+  /** Callbacks that run once, when the event loop becomes idle in the current turn. */
+  readonly onIdle: (() => void)[] = [];
+  /**
+   * Callbacks that free resources which Node would otherwise retain. They run in a final turn after the
+   * process ends.
+   */
+  readonly cleanups = new Set<() => void>();
+  /**
+   * The number of event loop iterations without activity that end a turn. HTTP/2 needs several for internal
+   * work.
+   */
+  idleIterations = 1;
+  /** Whether the process uses AsyncLocalStorage. If so, callbacks must be bound to their async context. */
   keepsContext = false;
-  /** Its first module waits at its top level. */
+  /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
   isOver = false;
   private isExiting = false;
   private readonly delays: RandomStream;
-  private readonly belongings = new Map<unknown, unknown>();
+  private readonly instances = new Map<unknown, unknown>();
   private readonly world: WorldCalls;
   private readonly batch: NamedCall[] = [];
   private readonly callbacks = new Map<number, (...args: never) => unknown>();
@@ -149,28 +160,31 @@ export class NodeProcess {
     if (callback !== undefined) Reflect.apply(callback, undefined, args);
   }
 
-  /** What `make` makes for it, once. */
+  /** Returns this process's instance of what `make` creates, creating it on first use. */
   own<Thing>(make: (process: NodeProcess) => Thing): Thing {
-    if (!this.belongings.has(make)) this.belongings.set(make, make(this));
-    return this.belongings.get(make) as Thing;
+    if (!this.instances.has(make)) this.instances.set(make, make(this));
+    return this.instances.get(make) as Thing;
   }
 
-  /** The same, called in the asynchronous context of now. */
+  /** Binds `work` to the current async context, if the process uses one. */
   bound<Args extends unknown[], Result>(work: (...args: Args) => Result): (...args: Args) => Result {
     return this.keepsContext ? AsyncResource.bind(work) : work;
   }
 
-  /** Begins what takes a moment, as on Node's thread pool: two of them end in any order, and the process lives until then. */
+  /**
+   * Runs `work` after a short delay, random by default, like a thread pool operation. Keeps the process alive
+   * until then.
+   */
   later(work: () => unknown, delayNs = operationNs + this.delays.exponential(operationNs)): void {
     this.system.send.post(this.registerOnce(this.awaited(work)), delayNs);
   }
 
-  /** The process lives until this is called. */
+  /** Wraps `work`, and keeps the process alive until the wrapper is called. */
   awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
-    const hold: Hold = { what: 'operation' };
-    this.holds.add(hold);
+    const handle: ActiveHandle = { what: 'operation' };
+    this.activeHandles.add(handle);
     return this.bound((...args: Args) => {
-      this.holds.delete(hold);
+      this.activeHandles.delete(handle);
       work(...args);
     });
   }
@@ -188,8 +202,8 @@ export class NodeProcess {
     try {
       this.api.emit('uncaughtExceptionMonitor', error, origin);
       if (!this.api.emit('uncaughtException', error, origin)) this.exit(1, asError(error));
-    } catch (again) {
-      this.exit(7, asError(again));
+    } catch (handlerError) {
+      this.exit(7, asError(handlerError));
     }
   }
 
@@ -201,9 +215,9 @@ export class NodeProcess {
     });
   }
 
-  /** Nothing keeps it alive. */
-  runOut(): void {
-    if (this.isLoading) this.exit(13, new Error('a top-level await waits for what can never come'));
+  /** Exits because no handle keeps the process alive. */
+  exitWhenIdle(): void {
+    if (this.isLoading) this.exit(13, new Error('a top-level await never settled'));
     else this.exit(Number(this.api.exitCode ?? 0));
   }
 
@@ -212,10 +226,10 @@ export class NodeProcess {
     this.api.exitCode = code;
     if (!this.isExiting) {
       this.isExiting = true;
-      const before = this.holds.size;
+      const before = this.activeHandles.size;
       this.attempt(() => this.api.emit('exit', code));
-      if (this.holds.size > before)
-        this.system.send.log('warning', "a handler of 'exit' began a timer or a call, which never ends");
+      if (this.activeHandles.size > before)
+        this.system.send.log('warning', "an 'exit' handler started a timer or a call, which will never complete");
     }
     // An 'exit' handler may have changed it, also to a string.
     const exitCode: unknown = this.api.exitCode;
@@ -224,7 +238,7 @@ export class NodeProcess {
 
   /** Ends the process without running its handlers. What it has written to its sockets is still sent. */
   end(code: number, thrown?: Error): void {
-    for (const flush of this.whenQuiet.splice(0)) flush();
+    for (const flush of this.onIdle.splice(0)) flush();
     // A program can put anything into an error's fields, and only data can cross to the other thread.
     const text = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
     this.system.send.exit(
@@ -246,65 +260,71 @@ function asError(thrown: unknown): Error {
 // --- taking turns
 
 let running: NodeProcess | null = null;
-let isStirred = false;
-let outside = 0;
-/** Tells whoever waits for this thread that it is not stuck. */
-export let showLife: (isSlow?: boolean) => void = () => undefined;
-let goOn: (() => void) | null = null;
+let hadActivity = false;
+let realWorkCount = 0;
+/** Sends a heartbeat to the world's thread, to show that this thread is not stuck. */
+export let sendHeartbeat: (isSlow?: boolean) => void = () => undefined;
+let resumeTurn: (() => void) | null = null;
 const { setImmediate: nextRound } = timers;
 
-/** Whose turn it is; null: the world's. */
+/** Returns the process whose turn it is, or null between turns. */
 export function currentOrNone(): NodeProcess | null {
   return running;
 }
 
 export function current(): NodeProcess {
-  if (running === null) throw new Error("a program's callback came in nobody's turn");
+  if (running === null) throw new Error("a program's callback ran outside any process's turn");
   return running;
 }
 
-/** Something has happened that more may follow from. */
-export function stir(): void {
-  isStirred = true;
+/** Records activity, so that the turn lasts for at least one more event loop iteration. */
+export function markActivity(): void {
+  hadActivity = true;
 }
 
-/** Later in this turn, after the ticks and promises of what is done now. */
+/** Runs `work` later in this turn, after the pending ticks and Promises. */
 export function soon(work: Callback, ...args: unknown[]): NodeJS.Immediate {
-  stir();
+  markActivity();
   return nextRound(() => {
-    stir();
+    markActivity();
     work(...args);
   });
 }
 
-/** Real work on real threads: the world stands still until it is done, and the program hears of it at a time that the seed says. */
-export function fromOutside<Result>(work: Promise<Result>): Promise<Result> {
+/**
+ * Wraps real asynchronous work. The simulation blocks until the work is done, and the program receives the
+ * result at a virtual time that the seed determines.
+ */
+export function awaitRealWork<Result>(work: Promise<Result>): Promise<Result> {
   const done = (): void => {
-    if (--outside === 0 && goOn !== null) nextRound(goOn);
+    if (--realWorkCount === 0 && resumeTurn !== null) nextRound(resumeTurn);
   };
-  outside++;
+  realWorkCount++;
   work.then(done, done);
   return new Promise((resolve) => current().later(() => resolve(work)));
 }
 
-/** Gives each turn that is yielded to its process, and goes on when that is quiet. `onTurn`: a sign of life. */
-export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: typeof showLife): Promise<Result> {
-  showLife = onTurn;
+/**
+ * Runs each yielded turn until the event loop is idle, then takes the next. `onTurn` is the heartbeat
+ * callback.
+ */
+export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: typeof sendHeartbeat): Promise<Result> {
+  sendHeartbeat = onTurn;
   return new Promise((resolve, reject) => {
-    let calm = 0;
+    let idleCount = 0;
     const round = (): void => {
-      goOn = outside > 0 ? round : null;
-      if (outside > 0) return;
-      calm = isStirred ? 0 : calm + 1;
-      isStirred = false;
-      if (running !== null && calm < running.quietTurns) return void nextRound(round);
+      resumeTurn = realWorkCount > 0 ? round : null;
+      if (realWorkCount > 0) return;
+      idleCount = hadActivity ? 0 : idleCount + 1;
+      hadActivity = false;
+      if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
       try {
-        for (const work of running?.whenQuiet.splice(0) ?? []) work();
+        for (const work of running?.onIdle.splice(0) ?? []) work();
         running = null;
         onTurn();
         const step = turns.next();
         if (step.done === true) return resolve(step.value);
-        calm = 0;
+        idleCount = 0;
         running = step.value.process;
         running.attempt(step.value.work);
         nextRound(round);
@@ -316,7 +336,7 @@ export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: typeof
   });
 }
 
-/** Before Node loads its HTTP/2, which keeps the `setImmediate` that it finds. */
+/** Call this before Node loads HTTP/2, which captures `setImmediate` when it loads. */
 export function installTurns(): void {
   Object.assign(timers, { setImmediate: soon });
   thread.on('uncaughtException', (error) => running?.onUncaught(error));
@@ -325,9 +345,9 @@ export function installTurns(): void {
   thread.setSourceMapsEnabled(true);
 }
 
-// --- for all that stands in for Node
+// --- helpers for replacing Node's APIs
 
-/** Puts a function in the place of one of Node's, which it is given. */
+/** Replaces the function `holder[name]` with `make(original)`. */
 export function replace(
   holder: object,
   name: string,
@@ -340,8 +360,8 @@ export function replace(
   });
 }
 
-/** A stack deep enough to reach the program through its libraries. */
-export function here(): Error {
+/** Captures a stack that is deep enough to reach the user's code through its libraries. */
+export function captureStack(): Error {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 40;
   const error = new Error();
@@ -350,18 +370,21 @@ export function here(): Error {
 }
 
 /** The innermost line of the user's own code, or else of a package. */
-export function locationOf(error = here()): Located {
+export function locationOf(error = captureStack()): Located {
   return locate(withoutForeignFrames(String(error.stack)));
 }
 
 /** The current line as ` (worker.ts:12)`, or an empty string. */
-export function placeOf(): string {
+export function formatCallSite(): string {
   const { location } = locationOf();
   return location === undefined ? '' : ` (${location.file}:${location.line})`;
 }
 
-/** Stands in for what is not simulated, also after `new`. The run is red, whether or not the program catches the error. */
-export function refusal(api: string, advice?: StructuredMessage): () => never {
+/**
+ * Returns a stub for a function or constructor that is not simulated. Calling it fails the run, even if the
+ * program catches the error.
+ */
+export function notSimulatedStub(api: string, advice?: StructuredMessage): () => never {
   return function refuse() {
     const { name: machine, system } = current();
     const message =

@@ -4,9 +4,9 @@
  *     world    turn(clocks, callback) --+           apply batch, open() --+                +-- apply batch
  *     worker                            +-- code --^                      +-- more code --^
  *
- * A system call without a result (a timer, a write, a log line) is only added to a batch. The batch travels with the
- * next call that needs a result, or with the end of the turn. So most turns take one round trip, and the world
- * still sees all calls in program order.
+ * A system call without a result (a timer, a write, a log line) is only added to a batch. The batch travels
+ * with the next call that needs a result, or with the end of the turn. So most turns take one round trip, and
+ * the world still sees all calls in program order.
  */
 
 declare const argumentTypes: unique symbol;
@@ -49,7 +49,7 @@ export interface WorkerCalls {
   /** Returns the URL that a debugger can attach to. */
   openInspector(port: number): string | undefined;
   waitForDebugger(): void;
-  /** Runs a process until it is quiet. Returns the rest of its batch. */
+  /** Runs a process until its event loop is idle. Returns the rest of its batch. */
   turn(process: number, nowNs: number, wallMs: number, event: TurnEvent): NamedCall[];
   /** Frees what Node still holds of processes that have ended. */
   release(processes: readonly number[]): void;
@@ -80,8 +80,8 @@ export function createProxy(send: (call: NamedCall) => unknown): unknown {
   );
 }
 
-/** The end of the warning about a call that no seed controls. */
-export const leakWords = "may draw OpenSSL's own random numbers, which no seed decides";
+/** The suffix of the warning about a call that the seed does not control. */
+export const unseededWarning = "may use OpenSSL's random number generator, which the seed does not control";
 
 const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
 

@@ -1,4 +1,7 @@
-/** A Node process, as the world's thread sees it: it runs the turns and applies the system calls (protocol.ts). */
+/**
+ * A Node process, as the world's thread sees it: it runs the turns and applies the system calls
+ * (protocol.ts).
+ */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/process.ts';
 import {
@@ -44,7 +47,9 @@ export class RemoteProcess implements WorldCalls {
     });
   }
 
-  /** Runs a function of the process now. Call it only from a callback of the host, never from a system call. */
+  /**
+   * Runs a function of the process now. Call it only from a callback of the host, never from a system call.
+   */
   invoke<Args extends readonly unknown[]>(callback: CallbackId<Args>, ...args: NoInfer<Args>): void {
     this.turn('callback', callback, ...args);
   }

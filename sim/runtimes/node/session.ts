@@ -1,7 +1,7 @@
 /**
- * The worker thread, as the world's thread sees it. Programs need a thread of their own, because replacing the
- * clock, the sockets and the error handlers would break a test runner. All runs share one worker, so that code is
- * compiled once. Each run has a session in it, and several can be open at the same time.
+ * The worker thread, as the world's thread sees it. Programs need a thread of their own, because replacing
+ * the clock, the sockets and the error handlers would break a test runner. All runs share one worker, so that
+ * code is compiled once. Each run has a session in it, and several can be open at the same time.
  */
 import { Session as InspectorSession } from 'node:inspector';
 import { MessageChannel, type Worker } from 'node:worker_threads';
@@ -35,10 +35,10 @@ class WorkerThread {
       workerData: { port: port2, shared },
       transferList: [port2],
       execArgv: [],
-      // Pending calls would outlive a small nursery.
+      // With a small young generation, GC would promote the objects of pending calls to the old one.
       resourceLimits: { maxYoungGenerationSizeMb: 192 },
     });
-    // A blocked caller receives no events. It notices the worker's death as silence.
+    // A blocked caller receives no events. It detects the worker's death by the missing heartbeats.
     this.worker.on('error', () => undefined).unref();
     this.channel = new Channel({ port: port1, shared }, (ms, isBundling) =>
       this.onSilence(ms, Math.max(this.timeoutMs, isBundling ? prepareMsMax : 0)),
@@ -87,7 +87,9 @@ class WorkerThread {
     void this.worker.terminate();
   }
 
-  /** Only the inspector can interrupt a loop, and only from the main thread. Elsewhere the line stays unknown. */
+  /**
+   * Only the inspector can interrupt a loop, and only from the main thread. Elsewhere the line stays unknown.
+   */
   private onSilence(ms: number, timeoutMs: number): void {
     if (ms > timeoutMs + 1000)
       throw Object.assign(new Error('a program is out of memory, or'), { name: 'Stuck' });
@@ -100,7 +102,8 @@ class WorkerThread {
     });
     inspector.connect();
     inspector.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // `workerId` counts the threads that this inspector session has seen. Only the title has the thread's id.
+      // `workerId` counts the threads that this inspector session has seen. Only the title has the thread's
+      // id.
       if (workerInfo.title.startsWith(`[worker ${this.worker.threadId}]`))
         inspector.post('NodeWorker.sendMessageToWorker', { sessionId, message });
     });

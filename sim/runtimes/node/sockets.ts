@@ -1,9 +1,9 @@
 /**
- * `net`, `tls` and `dns` on the world's TCP. Sockets and servers are Node's own objects, so that `http`, `http2` and every library take them; where
- * they would call the operating system, they call a `Connection`.
+ * `net`, `tls` and `dns` on the simulated TCP. Sockets and servers are Node's own objects, so `http`, `http2`
+ * and libraries accept them. They call a `Connection` instead of the operating system.
  *
- * TLS is said and not done: certificates are taken as good, the protocol is agreed on (ALPN), and the bytes travel as they are. A real handshake
- * would draw OpenSSL's random numbers.
+ * TLS is faked: every certificate is accepted, ALPN is negotiated, and data is sent unencrypted. A real
+ * handshake would use OpenSSL's unseeded random numbers.
  */
 import dns from 'node:dns';
 import type { EventEmitter } from 'node:events';
@@ -18,13 +18,13 @@ import { Connection, type ConnectionOwner } from './connection.ts';
 import {
   type Callback,
   current,
-  here,
-  type Hold,
+  captureStack,
+  type ActiveHandle,
   locationOf,
   type NodeProcess,
   replace,
   soon,
-  stir,
+  markActivity,
 } from './process.ts';
 import type { SocketInfo } from './system_calls.ts';
 import { Timeout } from './time.ts';
@@ -69,13 +69,13 @@ interface WriteRequest {
 
 type Completion = (error?: Error | null) => void;
 
-// --- names
+// --- DNS
 
 const loopback = '127.0.0.1';
 const isLoopback = (host: string): boolean => /^(?:localhost|127\..*|::1)$/.test(host);
 const isAnyAddress = (host: string): boolean => ['', '::', '0.0.0.0'].includes(host);
 
-/** A name that several machines share gives them in any order. */
+/** Resolves a host to machine numbers. A name with several machines gives them in random order. */
 function machinesOf(process: NodeProcess, host: string): number[] {
   if (process.isOver) return [];
   if (isLoopback(host) || isAnyAddress(host)) return [process.spec.machine];
@@ -87,25 +87,25 @@ function systemError(syscall: string, code: string, about: string, fields: objec
   return Object.assign(new Error(`${syscall} ${code} ${about}`.trim()), { errno, code, syscall, ...fields });
 }
 
-function notFound(process: NodeProcess, hostname: string, made: Error): Error {
-  process.system.send.unanswered(hostname, null, [], locationOf(made));
+function notFound(process: NodeProcess, hostname: string, callSite: Error): Error {
+  process.system.send.unreachable(hostname, null, [], locationOf(callSite));
   return systemError('getaddrinfo', 'ENOTFOUND', hostname, { hostname });
 }
 
 async function addressesOf(host: string): Promise<string[]> {
-  const [process, made] = [current(), here()];
+  const [process, callSite] = [current(), captureStack()];
   await new Promise<void>((resolve) => process.later(resolve));
   if (net.isIP(host) !== 0) return [host];
   const addresses = isLoopback(host) ? [loopback] : machinesOf(process, host).map(addressOf);
-  if (addresses.length === 0) throw notFound(process, host, made);
+  if (addresses.length === 0) throw notFound(process, host, callSite);
   return addresses;
 }
 
 const noRecords = (name: string) => Promise.reject(systemError('query', 'ENODATA', name));
 
-type DnsAnswer = dns.LookupAddress | unknown[];
+type DnsResult = dns.LookupAddress | unknown[];
 
-const questions: Record<string, (name: string, options: never) => Promise<DnsAnswer>> = {
+const dnsQueries: Record<string, (name: string, options: never) => Promise<DnsResult>> = {
   async lookup(host: string, options?: dns.LookupOptions) {
     const all = (await addressesOf(host)).map((address) => ({ address, family: net.isIP(address) }));
     return options?.all === true ? all : (all[0] as dns.LookupAddress);
@@ -121,37 +121,37 @@ const questions: Record<string, (name: string, options: never) => Promise<DnsAns
 
 function installDns(): void {
   for (const name of Object.keys(dns.promises).filter((each) => /^(?:lookup|resolve|reverse)/.test(each))) {
-    const ask = questions[name] ?? noRecords;
+    const query = dnsQueries[name] ?? noRecords;
     const withCallback: Callback = (...args) => {
       const then = args.pop() as Callback;
-      const answer = (found: DnsAnswer): void =>
+      const onResult = (found: DnsResult): void =>
         nextTick(then, null, ...(Array.isArray(found) ? [found] : [found.address, found.family]));
-      ask(...(args as Parameters<typeof ask>)).then(answer, (error: Error) => nextTick(then, error));
+      query(...(args as Parameters<typeof query>)).then(onResult, (error: Error) => nextTick(then, error));
     };
-    Object.assign(withCallback, { [promisify.custom]: ask });
-    for (const holder of [dns.promises, dns.promises.Resolver.prototype]) replace(holder, name, () => ask);
+    Object.assign(withCallback, { [promisify.custom]: query });
+    for (const holder of [dns.promises, dns.promises.Resolver.prototype]) replace(holder, name, () => query);
     for (const holder of [dns, dns.Resolver.prototype]) replace(holder, name, () => withCallback);
   }
 }
 
 // --- sockets
 
-const wires = new WeakMap<object, Wire>();
+const socketStates = new WeakMap<object, SocketState>();
 
-/** HTTP/2 wraps a socket in another, which has it as its `stream`. */
-export function wireOf(socket: net.Socket & { readonly stream?: unknown }): Wire {
+/** Returns a socket's state. HTTP/2 wraps a socket in another, which exposes the original as `stream`. */
+export function stateOf(socket: net.Socket & { readonly stream?: unknown }): SocketState {
   const own = socket.stream instanceof net.Socket ? socket.stream : socket;
-  if (!wires.has(own)) wires.set(own, new Wire(own));
-  return wires.get(own) as Wire;
+  if (!socketStates.has(own)) socketStates.set(own, new SocketState(own));
+  return socketStates.get(own) as SocketState;
 }
 
-/** What is behind a `net.Socket`. */
-class Wire implements ConnectionOwner, Hold {
+/** The simulated state of a `net.Socket`, in place of its native handle. */
+class SocketState implements ConnectionOwner, ActiveHandle {
   readonly what = 'socket';
   readonly process = current();
   end: Connection | null = null;
   protocols: readonly string[] | null = null;
-  /** Told when it is closed. */
+  /** Called after the socket has closed. */
   onClosed: () => void = () => undefined;
   private readonly socket: SocketInternals;
   private readonly idleTimers = new Map<object, Timeout>();
@@ -167,8 +167,10 @@ class Wire implements ConnectionOwner, Hold {
     Object.defineProperties(socket, { bytesRead: count, bytesWritten: count, pending });
   }
 
-  /** A listener that threw has kept HTTP from freeing its parser, which would hold the whole process for ever. */
-  private readonly leftover = (): void => {
+  /**
+   * Frees the HTTP parser. If a listener threw, Node has not freed it, and it would retain the whole process.
+   */
+  private readonly cleanUp = (): void => {
     const { socket } = this;
     socket.destroy();
     soon(() => {
@@ -180,47 +182,47 @@ class Wire implements ConnectionOwner, Hold {
 
   attach(info: SocketInfo): void {
     this.end = new Connection(this.process, info, this);
-    this.process.leftovers.add(this.leftover);
+    this.process.cleanups.add(this.cleanUp);
     this.setRef(this.isRef);
   }
 
   setRef(isRef: boolean): void {
     this.isRef = isRef;
-    if (isRef && this.end !== null && !this.socket.destroyed) this.process.holds.add(this);
-    else this.process.holds.delete(this);
+    if (isRef && this.end !== null && !this.socket.destroyed) this.process.activeHandles.add(this);
+    else this.process.activeHandles.delete(this);
   }
 
-  /** `emitter` hears 'timeout' when nothing has come or gone for so long; 0: never. */
+  /** Makes `emitter` emit 'timeout' after `ms` without traffic. 0 disables the timeout. */
   setIdle(emitter: EventEmitter & { readonly destroyed: boolean }, ms: number, listener?: Callback): void {
     this.idleTimers.get(emitter)?.close();
     this.idleTimers.delete(emitter);
     if (listener !== undefined) emitter[ms > 0 ? 'once' : 'off']('timeout', listener);
-    const tell = (): unknown => emitter.destroyed || emitter.emit('timeout');
-    if (ms > 0) this.idleTimers.set(emitter, new Timeout(tell, Math.min(ms, 2 ** 31 - 1)).unref());
+    const emitTimeout = (): unknown => emitter.destroyed || emitter.emit('timeout');
+    if (ms > 0) this.idleTimers.set(emitter, new Timeout(emitTimeout, Math.min(ms, 2 ** 31 - 1)).unref());
   }
 
   private touch(): void {
-    stir();
+    markActivity();
     for (const timer of this.idleTimers.values()) timer.refresh();
   }
 
-  /** To each machine of that name in turn, until one takes it. */
+  /** Tries each machine that `host` resolves to, until one accepts the connection. */
   connect(host: string, port: number | string): void {
     const { process, socket } = this;
-    const [made, machines] = [here(), machinesOf(process, host)];
+    const [callSite, machines] = [captureStack(), machinesOf(process, host)];
     const attempt = ([machine = 0, ...others]: readonly number[]): void => {
       this.attach(process.system.call.connect({ machine, port }, this.protocols));
       this.onRefused = (code) => {
         this.end?.close();
         if (others.length > 0) return attempt(others);
-        process.system.send.unanswered(host, port, machines, locationOf(made));
+        process.system.send.unreachable(host, port, machines, locationOf(callSite));
         const { address } = this.addressOf({ machine, port });
         socket.destroy(systemError('connect', code, `${address}:${port}`, { address, port }));
       };
     };
     socket.connecting = true;
     if (machines.length > 0) attempt(machines);
-    else process.later(() => socket.destroy(notFound(process, host, made)));
+    else process.later(() => socket.destroy(notFound(process, host, callSite)));
   }
 
   addressOf(place: TcpAddress | undefined): { address?: string; family?: string; port?: TcpAddress['port'] } {
@@ -258,7 +260,7 @@ class Wire implements ConnectionOwner, Hold {
     this.heldBytes = 0;
   }
 
-  /** Now, or as soon as it is connected. */
+  /** Calls `work` now, or once the socket has connected. Calls `fail` if it is closed. */
   whenOpen(work: (end: Connection) => void, fail: (error: Error) => void): void {
     if (this.socket.connecting) this.socket.once('connect', () => this.whenOpen(work, fail));
     else if (this.end === null)
@@ -280,12 +282,12 @@ class Wire implements ConnectionOwner, Hold {
     socket.connecting = false;
     this.end?.close();
     for (const timer of this.idleTimers.values()) timer.close();
-    process.holds.delete(this);
-    stir();
+    process.activeHandles.delete(this);
+    markActivity();
     then(error);
     const closed = (): void => {
       socket.emit('close', error !== null);
-      if (socket.destroyed) process.leftovers.delete(this.leftover);
+      if (socket.destroyed) process.cleanups.delete(this.cleanUp);
       this.onClosed();
     };
     if (process.isOver) nextTick(closed);
@@ -293,27 +295,29 @@ class Wire implements ConnectionOwner, Hold {
   }
 }
 
-/** `(options, listener)`, `(port, host, listener)` or `(path, listener)`, as `connect` and `listen` take them. */
+/**
+ * Normalizes the arguments of `connect` and `listen`: `(options, cb)`, `(port, host, cb)` or `(path, cb)`.
+ */
 function normalized(args: readonly unknown[]): [EndpointOptions, Callback | null] {
   const normalize = Reflect.get(net, '_normalizeArgs') as Callback;
   return (Array.isArray(args[0]) ? args[0] : normalize(args)) as [EndpointOptions, Callback | null];
 }
 
-/** Of a socket that has nothing of Node's behind it. */
-const streamMethods: Record<string, (wire: Wire, ...args: never[]) => void> = {
-  _read: (wire) => wire.read(),
-  _write: (wire, chunk: string | Buffer, encoding: BufferEncoding, then: Completion) =>
-    wire.write([{ chunk, encoding }], then),
-  _writev: (wire, pieces: WriteRequest[], then: Completion) => wire.write(pieces, then),
-  _final: (wire, then: Completion) =>
-    wire.whenOpen(
+/** The stream methods of a socket that has no native handle. */
+const streamMethods: Record<string, (state: SocketState, ...args: never[]) => void> = {
+  _read: (state) => state.read(),
+  _write: (state, chunk: string | Buffer, encoding: BufferEncoding, then: Completion) =>
+    state.write([{ chunk, encoding }], then),
+  _writev: (state, pieces: WriteRequest[], then: Completion) => state.write(pieces, then),
+  _final: (state, then: Completion) =>
+    state.whenOpen(
       (end) => {
         end.shutDown();
         then();
       },
       () => then(),
     ),
-  _destroy: (wire, error: Error | null, then: Completion) => wire.destroy(error, then),
+  _destroy: (state, error: Error | null, then: Completion) => state.destroy(error, then),
 };
 
 const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
@@ -325,46 +329,46 @@ const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
       });
     if (listener !== null) this.once('connect', listener);
     if (this.destroyed) this._undestroy();
-    // Node has replaced it if the other side had closed.
+    // Node overrides `write` on the instance once the peer has closed. Undo that for a reconnect.
     Reflect.deleteProperty(this, 'write');
-    wireOf(this).connect(path ? 'localhost' : host || 'localhost', path || Number(port));
+    stateOf(this).connect(path ? 'localhost' : host || 'localhost', path || Number(port));
     return this;
   },
   setTimeout(ms: number, listener?: Callback) {
     this.timeout = ms;
-    if (!this.destroyed) wireOf(this).setIdle(this, ms, listener);
+    if (!this.destroyed) stateOf(this).setIdle(this, ms, listener);
     return this;
   },
   ref() {
-    wireOf(this).setRef(true);
+    stateOf(this).setRef(true);
     return this;
   },
   unref() {
-    wireOf(this).setRef(false);
+    stateOf(this).setRef(false);
     return this;
   },
   resetAndDestroy() {
-    wireOf(this).end?.close('reset');
+    stateOf(this).end?.close('reset');
     return this.destroy();
   },
   _getpeername() {
-    return wireOf(this).addressOf(wireOf(this).end?.remote);
+    return stateOf(this).addressOf(stateOf(this).end?.remote);
   },
   _getsockname() {
-    return wireOf(this).addressOf(wireOf(this).end?.local);
+    return stateOf(this).addressOf(stateOf(this).end?.local);
   },
 };
 
 // --- servers
 
 function listen(this: ServerInternals, ...args: unknown[]): object {
-  const [{ host, port: asked, path, signal }, listener] = normalized(args);
+  const [{ host, port: givenPort, path, signal }, listener] = normalized(args);
   if (this._handle)
     throw Object.assign(new Error('Listen method has been called more than once without closing.'), {
       code: 'ERR_SERVER_ALREADY_LISTEN',
     });
   const process = current();
-  const requested = path ?? (Number(asked) || 0);
+  const requested = path ?? (Number(givenPort) || 0);
   const isLocal = isLoopback(host ?? '');
   const address = isLocal ? loopback : isAnyAddress(host ?? '') ? '0.0.0.0' : addressOf(process.spec.machine);
   const protocols = this instanceof tls.Server ? namesIn(this.ALPNProtocols) : null;
@@ -386,23 +390,23 @@ function listen(this: ServerInternals, ...args: unknown[]): object {
     );
     return this;
   }
-  const hold: Hold = { what: 'server', made: here() };
+  const hold: ActiveHandle = { what: 'server', createdAt: captureStack() };
   const close = (): void => {
     process.system.send.stopListening(port);
     process.unregister(onAccept);
-    process.holds.delete(hold);
+    process.activeHandles.delete(hold);
   };
-  // All that Node asks of what is behind a server.
+  // The minimal handle that `net.Server` needs.
   this._pipeName = path;
   this._handle = {
     close,
-    ref: () => process.holds.add(hold),
-    unref: () => process.holds.delete(hold),
+    ref: () => process.activeHandles.add(hold),
+    unref: () => process.activeHandles.delete(hold),
     getsockname:
       path === undefined && ((into: object) => void Object.assign(into, { address, family: 'IPv4', port })),
   };
-  if (this._unref !== true) process.holds.add(hold);
-  // HTTP's look for slow senders reads the real clock.
+  if (this._unref !== true) process.activeHandles.add(hold);
+  // Disable HTTP's periodic check for slow clients, which reads the real clock.
   this.connectionsCheckingInterval = 2 ** 31 - 1;
   signal?.addEventListener('abort', () => this.close());
   nextTick(() => this._handle !== null && this.emit('listening'));
@@ -413,20 +417,20 @@ function accept(server: ServerInternals, info: SocketInfo, protocols: readonly s
   if (server._handle === null || server._connections >= (server.maxConnections ?? Infinity))
     return current().system.send.close(info.id, 'reset');
   const socket = Object.assign(new net.Socket({ allowHalfOpen: server.allowHalfOpen }), { server });
-  const wire = wireOf(socket);
-  wire.attach(info);
+  const state = stateOf(socket);
+  state.attach(info);
   server._connections++;
-  wire.onClosed = () => {
+  state.onClosed = () => {
     server._connections--;
     server._emitCloseIfDrained();
   };
   if (server.pauseOnConnect === true) socket.pause();
   if (protocols === null) return void server.emit('connection', socket);
-  // The first would begin a real handshake.
+  // Skip the first listener, which is Node's own and would start a real TLS handshake.
   for (const listener of server.listeners('connection').slice(1)) listener.call(server, socket);
   server.emit(
     'secureConnection',
-    Object.assign(socket, secured, { alpnProtocol: agreed(protocols, info.peerProtocols) }),
+    Object.assign(socket, secured, { alpnProtocol: negotiateProtocol(protocols, info.peerProtocols) }),
   );
 }
 
@@ -449,12 +453,12 @@ const secured = {
   disableRenegotiation: () => undefined,
 };
 
-/** Node keeps a server's protocols as on the wire: each behind its length. */
+/** Parses a server's ALPN protocols, which Node stores in wire format: each name prefixed by its length. */
 function namesIn(protocols: Buffer | undefined): string[] {
   return protocols?.toString('latin1').match(/[ -~]+/g) ?? [];
 }
 
-function agreed(server: readonly string[], client: readonly string[] | null | undefined): string | false {
+function negotiateProtocol(server: readonly string[], client: readonly string[] | null | undefined): string | false {
   return server.find((name) => client?.includes(name) ?? true) ?? false;
 }
 
@@ -463,16 +467,16 @@ function connectSecurely(...args: unknown[]): net.Socket {
   const options: net.TcpNetConnectOpts & { socket?: net.Socket | null; ALPNProtocols?: unknown } =
     Object.assign({}, place, ...args.slice(1).filter((each) => typeof each === 'object'));
   const socket = Object.assign(options.socket ?? new net.Socket({ signal: options.signal }), secured);
-  const wire = wireOf(socket);
-  const offered = (wire.protocols = Array.isArray(options.ALPNProtocols) ? options.ALPNProtocols : []);
+  const state = stateOf(socket);
+  const offered = (state.protocols = Array.isArray(options.ALPNProtocols) ? options.ALPNProtocols : []);
   if (listener !== null) socket.once('secureConnect', listener);
   if (options.timeout !== undefined && options.timeout > 0) socket.setTimeout(options.timeout);
   if (options.socket === undefined || options.socket === null) socket.connect(options);
   const done = (end: Connection): void => {
-    Object.assign(socket, { alpnProtocol: agreed(end.peerProtocols ?? ['http/1.1', 'h2'], offered) });
-    wire.process.later(() => socket.emit('secureConnect'), 0);
+    Object.assign(socket, { alpnProtocol: negotiateProtocol(end.peerProtocols ?? ['http/1.1', 'h2'], offered) });
+    state.process.later(() => socket.emit('secureConnect'), 0);
   };
-  wire.whenOpen(done, (error) => socket.destroy(error));
+  state.whenOpen(done, (error) => socket.destroy(error));
   return socket;
 }
 
@@ -484,7 +488,7 @@ export function installSockets(): void {
       (original) =>
         function (this: SocketInternals, ...args: never[]) {
           return this.stream === undefined && !this._handle
-            ? method(wireOf(this), ...args)
+            ? method(stateOf(this), ...args)
             : original.apply(this, args);
         },
     );

@@ -1,6 +1,6 @@
 /**
- * Starts and stops a user's Node program, and reports its failures. Calling an address that never has a listener is
- * also a violation, because the run would otherwise pass without doing anything.
+ * Starts and stops a user's Node program, and reports its failures. Calling an address that never has a
+ * listener is also a violation, because the run would otherwise pass without doing anything.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { isAnnotation } from '../../faults/schedule.ts';
@@ -34,7 +34,7 @@ export class NodeRuntime implements Runtime {
   /** The first failed attempt to reach each address. */
   private readonly attempts = new Map<
     string,
-    readonly [caller: number, ...Parameters<Supervisor['unanswered']>]
+    readonly [caller: number, ...Parameters<Supervisor['unreachable']>]
   >();
 
   constructor(context: ServiceContext, executable: Executable, mayFail: boolean) {
@@ -53,7 +53,7 @@ export class NodeRuntime implements Runtime {
         if (!this.mayFail) reportExit(host, this.hadFaults(bootNs), code, thrown);
         host.exit(code);
       },
-      unanswered: (name, port, ...rest) => {
+      unreachable: (name, port, ...rest) => {
         const address = port === null ? name : `${name}:${port}`;
         if (!this.attempts.has(address))
           this.attempts.set(address, [host.machine.number, name, port, ...rest]);
@@ -70,7 +70,7 @@ export class NodeRuntime implements Runtime {
   }
 
   /** Reports the addresses that were called but never had a listener, except those in `absent`. */
-  reportUnanswered(absent: readonly string[]): void {
+  reportUnreachable(absent: readonly string[]): void {
     const { world } = this.context;
     const tcp = tcpOf(world);
     const listening = [...tcp.everBound.values()].map(({ machine, port, isLocal }) => {

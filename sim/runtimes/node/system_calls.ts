@@ -27,7 +27,7 @@ export interface Supervisor {
   /** The process has ended by itself or by a signal. `thrown` is an uncaught error. */
   exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>): void;
   /** A name did not resolve (no `port`), or a connection to all of `machines` failed. */
-  unanswered(
+  unreachable(
     host: string,
     port: TcpAddress['port'] | null,
     machines: readonly number[],
@@ -60,7 +60,7 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...timerCalls(process),
     ...socketCalls(process),
     ...fileCalls(process),
-    ...logCalls(host, (text, options) => log(mounts.hidden(withoutForeignFrames(text)), options)),
+    ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     notSimulated: (message: StructuredMessage, where: Located = {}): void =>
@@ -68,7 +68,10 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
   };
 }
 
-/** Starts a built-in program, with further calls of its own. Its output goes to the trace, but not to `logs()`. */
+/**
+ * Starts a built-in program, with further calls of its own. Its output goes to the trace, but not to
+ * `logs()`.
+ */
 export function startBuiltIn(
   host: ProcessHost,
   builtIn: string,
@@ -93,7 +96,7 @@ export function startBuiltIn(
       host.exit(code);
     },
     // It connects only to its own peers, and has no SIGTERM handler.
-    unanswered: () => undefined,
+    unreachable: () => undefined,
     outlivedGrace: () => undefined,
   };
   process.start({ builtIn }, { ...createSystemCalls(process, log), ...supervisor, ...createCalls(process) });
@@ -221,7 +224,7 @@ function operationCalls(host: ProcessHost) {
   const { world, machine } = host;
   const { trace } = world;
   const pending = new Map<number, { readonly id: number; readonly event: number }>();
-  const endOperation = (key: number, status: (typeof statusNames)[number], words: string): void => {
+  const endOperation = (key: number, status: (typeof statusNames)[number], description: string): void => {
     const operation = pending.get(key);
     if (operation === undefined) return;
     pending.delete(key);
@@ -233,14 +236,14 @@ function operationCalls(host: ProcessHost) {
       operation.id,
       statusNames.indexOf(status),
       0,
-      trace.string(JSON.stringify({ words })),
+      trace.string(JSON.stringify({ description })),
     );
   };
   host.onEnd(() => pending.forEach((_, key) => endOperation(key, 'unknown', 'the process ended')));
   return {
-    beginOperation(key: number, words: string): void {
+    beginOperation(key: number, description: string): void {
       const id = world.nextOperationId();
-      const text = trace.string(JSON.stringify({ kind: 'other', words }));
+      const text = trace.string(JSON.stringify({ kind: 'other', description }));
       pending.set(key, {
         id,
         event: trace.add(

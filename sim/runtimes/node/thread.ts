@@ -3,10 +3,10 @@ import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
 import { UsageError } from '../../base/usage_error.ts';
 import { type GrpcDescriber, installCalls } from './calls.ts';
-import { installChance } from './chance.ts';
+import { installDeterministicApis } from './nondeterminism.ts';
 import { Channel } from './channel.ts';
-import { compiled, installGlobals, signal, startProgram } from './modules.ts';
-import { currentOrNone, locationOf, NodeProcess, placeOf, takeTurns, type Turn } from './process.ts';
+import { compileModule, installGlobals, signal, startProgram } from './modules.ts';
+import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
 
@@ -36,7 +36,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       processes.delete(id);
       process.isOver = true;
       globals.switchTo(process.spec.session);
-      yield { process, work: () => process.leftovers.forEach((each) => process.attempt(each)) };
+      yield { process, work: () => process.cleanups.forEach((each) => process.attempt(each)) };
     }
   }
   return {
@@ -69,7 +69,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
 
 function compile(file: string): void {
   try {
-    compiled(file);
+    compileModule(file);
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     // Its stack begins with the file and the line.
@@ -79,10 +79,10 @@ function compile(file: string): void {
 
 /** Runs `work`, and then ends the process if nothing keeps it alive. Returns its remaining system calls. */
 function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
-  const isIdle = (): boolean => process.holds.size === 0 && !process.isOver;
+  const isIdle = (): boolean => process.activeHandles.size === 0 && !process.isOver;
   yield { process, work };
   if (isIdle()) yield { process, work: () => process.api.emit('beforeExit', process.api.exitCode ?? 0) };
-  if (isIdle()) yield { process, work: () => process.runOut() };
+  if (isIdle()) yield { process, work: () => process.exitWhenIdle() };
   return process.takeBatch();
 }
 
@@ -100,7 +100,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       return signal(process, 'SIGTERM');
     case 'killAfterGrace':
       process.system.send.outlivedGrace(
-        [...process.holds].map(({ what, made }) => ({ what, ...(made && locationOf(made)) })),
+        [...process.activeHandles].map(({ what, createdAt: made }) => ({ what, ...(made && locationOf(made)) })),
       );
       return signal(process, 'SIGKILL');
   }
@@ -113,10 +113,10 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   Object.assign(globalThis, {
     __detcdIsStuck: () =>
       channel.fail(
-        Object.assign(new Error(`${currentOrNone()?.name ?? 'a program'}${placeOf()}`), { name: 'Stuck' }),
+        Object.assign(new Error(`${currentOrNone()?.name ?? 'a program'}${formatCallSite()}`), { name: 'Stuck' }),
       ),
   });
-  installChance();
+  installDeterministicApis();
   installSockets();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);

@@ -1,8 +1,10 @@
 /**
- * Time as a Node program reads it and waits for it: `Date`, `performance`, timers of all forms. All are on the clock of the machine whose turn it is.
+ * Simulated time for Node programs: `Date`, `performance` and all timers. They use the clock of the machine
+ * whose turn it is.
  *
- * Timers count in whole milliseconds, as Node's do. All of one process that fall due in the same one are one event of the world, and leave no row
- * in the trace. An immediate takes a little time, so that who polls with it sees the clock move.
+ * Timers have millisecond resolution, as in Node. A process's timers that are due in the same millisecond
+ * share one scheduler event, and are not traced. An immediate takes a little virtual time, so that a program
+ * which polls with `setImmediate` sees the clock advance.
  */
 import { addAbortListener } from 'node:events';
 import perfHooks from 'node:perf_hooks';
@@ -13,8 +15,8 @@ import {
   type Callback,
   current,
   currentOrNone,
-  here,
-  type Hold,
+  captureStack,
+  type ActiveHandle,
   type NodeProcess,
   replace,
   soon,
@@ -31,12 +33,12 @@ interface TimerGroup {
   readonly callback: CallbackId;
 }
 
-/** By the millisecond of the process' life in which they fall due. */
+/** Timer groups, keyed by the process uptime in milliseconds at which they are due. */
 const dueTimers = () => new Map<number, TimerGroup>();
-/** Those that somebody took the number of. */
+/** The timers that the program has converted to numeric ids. */
 const numberedTimers = (): Timeout[] => [];
 
-export class Timeout implements Hold {
+export class Timeout implements ActiveHandle {
   readonly what = 'timer';
   readonly #process = current();
   readonly #made: Error | undefined;
@@ -52,15 +54,15 @@ export class Timeout implements Hold {
     this.#delayMs = Number(ms) >= 1 && Number(ms) <= delayMsMax ? Math.trunc(Number(ms)) : 1;
     this.#args = args;
     this.#repeats = repeats;
-    // A stack costs more than all the rest: only of those that may keep a process from ending.
+    // Capturing a stack is expensive, so do it only for timers that may keep the process from exiting.
     this.#made =
       repeats || (this.#process.api.listenerCount('SIGTERM') > 0 && this.#delayMs >= 1000)
-        ? here()
+        ? captureStack()
         : undefined;
     this.refresh();
   }
 
-  get made(): Error | undefined {
+  get createdAt(): Error | undefined {
     return this.#made;
   }
 
@@ -72,11 +74,11 @@ export class Timeout implements Hold {
     else this.#leave();
     group.timers.add(this);
     this.#among = group;
-    if (this.#isRef) process.holds.add(this);
+    if (this.#isRef) process.activeHandles.add(this);
     return this;
   }
 
-  /** Unless it was cleared or refreshed since it fell due with these. */
+  /** Runs the callback, unless the timer was cleared or refreshed after its group became due. */
   fire(among: TimerGroup): void {
     if (this.#among !== among || this.#process.isOver) return;
     if (this.#repeats) this.refresh();
@@ -87,7 +89,7 @@ export class Timeout implements Hold {
   #leave(): void {
     if (this.#among !== null) leaveGroup(this.#process, this.#among, this);
     this.#among = null;
-    this.#process.holds.delete(this);
+    this.#process.activeHandles.delete(this);
   }
 
   close(): this {
@@ -98,13 +100,13 @@ export class Timeout implements Hold {
 
   ref(): this {
     this.#isRef = true;
-    if (this.#among !== null) this.#process.holds.add(this);
+    if (this.#among !== null) this.#process.activeHandles.add(this);
     return this;
   }
 
   unref(): this {
     this.#isRef = false;
-    this.#process.holds.delete(this);
+    this.#process.activeHandles.delete(this);
     return this;
   }
 
@@ -142,7 +144,9 @@ function groupAt(process: NodeProcess, dueMs: number): TimerGroup {
   return group;
 }
 
-/** Most timeouts are cleared. Cancelling an empty group saves the round trip of a turn that would do nothing. */
+/**
+ * Most timeouts are cleared. Cancelling an empty group saves the round trip of a turn that would do nothing.
+ */
 function leaveGroup(process: NodeProcess, group: TimerGroup, timer: Timeout): void {
   group.timers.delete(timer);
   if (group.timers.size > 0 || !process.own(dueTimers).delete(group.dueMs)) return;
@@ -229,7 +233,7 @@ export function installTime(): void {
   Object.assign(timerFunctions.setTimeout, { [promisify.custom]: sleep });
   Object.assign(immediate, { [promisify.custom]: yielded });
   Object.assign(globalThis, timerFunctions);
-  // What Node itself does in an immediate stays within the turn.
+  // Node's internal immediates keep running within the turn.
   Object.assign(timers, {
     ...timerFunctions,
     setImmediate: timers.setImmediate,
@@ -272,13 +276,15 @@ function installDate(): void {
   );
 }
 
-/** The loop is never busy, and no collector is seen at work. */
+/**
+ * Replaces `performance`. The event loop always appears idle, and observers receive no entries, such as GC.
+ */
 function installPerformance(): void {
   const { performance } = perfHooks;
   replace(performance, 'now', () => uptimeMs);
   Object.defineProperty(performance, 'timeOrigin', { get: () => wallMs() - Math.floor(uptimeMs()) });
   replace(performance, 'mark', (mark) => (name: string, options?: object) => {
-    current().leftovers.add(clearMarks);
+    current().cleanups.add(clearMarks);
     return mark.call(performance, name, { startTime: uptimeMs(), ...options });
   });
   replace(

@@ -1,18 +1,20 @@
 /**
- * Any request that etcd's API can carry, drawn from a run's random stream. Nothing is listed by hand: messages are made from the tables in
- * core/api, so a field that is declared there is drawn here.
+ * A fuzzer for etcd's API: generates random requests from a run's random stream. Messages are built from the
+ * schemas in core/api, so every field declared there is covered.
  *
  *     const random = new RandomStream('7/requests');
- *     anyRequest(random, { hostilePercent: 30 })         { kind: 'put', path: '/etcdserverpb.KV/Put', bytes }     for a wire
- *     anyClientRequest(random, { revision: 41 })         { kind: 'put', put: { key: 'b', value: '7' } }           for a member
- *     anyWatchRequest(random), anyV2Request(random)      for a watch stream, and for the old API
+ *     anyRequest(random, { hostilePercent: 30 })    // { kind: 'put', path: '/etcdserverpb.KV/Put', bytes }
+ *     anyClientRequest(random, { revision: 41 })    // { kind: 'put', put: { key: 'b', value: '7' } }
  *
- * A friendly request would be let in by a member, and meets others: few keys, ranges that overlap, revisions near the present one and the
- * compacted one, leases, users and roles out of a handful that other requests make. In a hostile one about every third value hurts: the ends of
- * its type, enum numbers without a name, bytes that are no text, keys that are there twice, lists of thousands, txns in txns in txns. The rest of
- * it stays friendly, so that it comes far before it hurts.
+ * A friendly request passes validation and is likely to conflict with other requests. It uses few keys,
+ * overlapping ranges, revisions near the current and the compacted one, and a small pool of leases, users and
+ * roles.
  *
- * They are made as bytes, since only there stands all that a client can send. What a member reads in them is up to its own reader.
+ * In a hostile request, about one value in three is an edge case: an integer boundary, an undefined enum
+ * value, invalid UTF-8, a duplicate key, a huge list or deeply nested txns. The other values stay friendly,
+ * so that the request gets deep into the server.
+ *
+ * Requests are generated as protobuf bytes, because only bytes can express everything that a client can send.
  */
 import { raftFields } from '../../../core/api/raft_request.ts';
 import {
@@ -33,25 +35,28 @@ import { makeV2Request, type V2Request } from '../../../core/store/v2/request.ts
 import { cleanPath } from '../../../core/store/v2/tree.ts';
 import type { RandomStream } from '../../world/random.ts';
 
-/** What callers may say; all of it may be left out. */
+/** The options of the request generators. */
 export interface AnyRequestOptions {
-  /** Of a hundred requests so many are hostile; the others are friendly. Absent: none. */
+  /** The percentage of hostile requests (default 0). The others are friendly. */
   readonly hostilePercent?: number;
-  /** The store's revision and the compacted one, near which requests read, watch and compact. */
+  /** The store's current and compacted revisions. Requests read, watch and compact near them. */
   readonly revision?: number;
   readonly compacted?: number;
-  /** Ids of members and of leases, for requests that name one. */
+  /** The member and lease ids that requests can name. */
   readonly members?: readonly bigint[];
   readonly leases?: readonly bigint[];
-  /** What friendly requests write, and compare with. */
+  /** The values that friendly requests write and compare with. */
   readonly values?: readonly ByteString[];
-  /** Which kinds are drawn; one that stands there twice comes twice as often. Absent: all of them, and keys more often than the rest. */
+  /**
+   * The request kinds to draw from. Listing a kind twice doubles its weight. The default is all kinds,
+   * weighted towards key-value requests.
+   */
   readonly kinds?: readonly AnyKind[];
-  /** The longest list and string, and the deepest nesting, of a hostile request. */
+  /** The maximum list length, string length and nesting depth of a hostile request. */
   readonly sizeMax?: number;
 }
 
-/** Watch and Snapshot are answered by streams, all others by one answer. */
+/** A request kind. Watch and Snapshot are streaming RPCs, and all others are unary. */
 export type AnyKind = RequestKind | 'watch' | 'snapshot';
 
 export interface AnyRequest {
@@ -76,34 +81,34 @@ const usualLeases = [1n, 2n, 3n, 4n, 5n];
 
 export function anyRequest(random: RandomStream, options: AnyRequestOptions = {}): AnyRequest {
   const kind = random.pick(options.kinds ?? usualKinds);
-  return { kind, path: everyRpc[kind].grpcPath, bytes: drawn(random, kind, options).bytes };
+  return { kind, path: everyRpc[kind].grpcPath, bytes: generate(random, kind, options).bytes };
 }
 
-/** `read`: as a member reads it, if that was needed to know that it would be let in. */
-function drawn(
+/** Generates a request's bytes. `read` is the decoded request if it had to be decoded for validation. */
+function generate(
   random: RandomStream,
   kind: AnyKind,
   options: AnyRequestOptions,
 ): { readonly bytes: Uint8Array; readonly read: ClientRequest | null } {
   const isHostile = random.chance(options.hostilePercent ?? 0, 100);
   for (;;) {
-    const bytes = new Draw(random, options, isHostile).message(everyRpc[kind].request as AnySchema);
+    const bytes = new MessageGenerator(random, options, isHostile).message(everyRpc[kind].request as AnySchema);
     const read = isHostile || kind === 'watch' || kind === 'snapshot' ? null : decodeRequest(kind, bytes);
     if (read === null || validateRequest(read) === null) return { bytes, read };
   }
 }
 
-/** One with a single answer, as a member here reads it. What its reader refuses is not drawn. */
+/** Generates a decoded unary request. Bytes that the decoder rejects are drawn again. */
 export function anyClientRequest(random: RandomStream, options: AnyRequestOptions = {}): ClientRequest {
   const kinds = (options.kinds ?? usualKinds).filter((kind) => kind !== 'watch' && kind !== 'snapshot');
   return readable(() => {
     const kind = random.pick(kinds);
-    const { bytes, read } = drawn(random, kind, options);
+    const { bytes, read } = generate(random, kind, options);
     return read ?? decodeRequest(kind, bytes);
   });
 }
 
-/** For a watch stream. */
+/** Generates a decoded request for a watch stream. */
 export function anyWatchRequest(random: RandomStream, options: AnyRequestOptions = {}): WatchRequest {
   return readable(() =>
     decodeMessage(watchRpc.request, anyRequest(random, { ...options, kinds: ['watch'] }).bytes),
@@ -121,8 +126,8 @@ function readable<Request>(draw: () => Request): Request {
 }
 
 /**
- * The data of the log's entry for a request, as the member that was asked proposes it; null if the kind does not go through the log as it is.
- * `id` is by which that member knows it again.
+ * Returns the data of the log entry that a member would propose for a request, or null if this kind of
+ * request is not proposed as is. `id` is the proposal id.
  */
 export function entryOf({ kind, bytes }: AnyRequest, id: number): Uint8Array | null {
   if (!Object.hasOwn(raftFields, kind)) return null;
@@ -132,7 +137,7 @@ export function entryOf({ kind, bytes }: AnyRequest, id: number): Uint8Array | n
   return writer.finish();
 }
 
-// --- what requests meet at
+// --- value pools
 
 const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map(fromText);
 const texts = (...names: string[]): readonly ByteString[] => names.map(fromText);
@@ -141,12 +146,12 @@ const roles = texts('root', 'r1', 'r2');
 
 const rangeEnds = [emptyByteString, ...texts('b', 'c', 'd', 'e', 'f', 'g')];
 
-/** Friendly byte strings by their fields' names; a name with its message goes before. */
+/** Friendly byte strings by field name. A `Message.field` entry takes precedence over a `field` entry. */
 const friendlyBytes: Readonly<Record<string, readonly ByteString[]>> = {
   key: keys,
-  // Nothing, what stands behind each of the keys, and everything from the key on.
+  // A single key, the end of a range of pool keys, or all keys from `key` on.
   range_end: [...rangeEnds, ...texts('\0')],
-  // Other clients want to keep theirs.
+  // No open-ended deletes, which would remove other clients' keys.
   'DeleteRangeRequest.range_end': rangeEnds,
   value: texts('', '1', '2', '3', 'four', 'a longer value'),
   name: users,
@@ -156,11 +161,11 @@ const friendlyBytes: Readonly<Record<string, readonly ByteString[]>> = {
   'AuthRoleGrantPermissionRequest.name': roles,
   password: texts('secret', 'other'),
   peerURLs: texts('http://n4:2380', 'http://n5:2380'),
-  // Only members write it.
+  // Only members set this field.
   hashedPassword: [emptyByteString],
 };
 
-const hurtingBytes: readonly ByteString[] = [
+const edgeCaseBytes: readonly ByteString[] = [
   emptyByteString,
   ...['\0', 'a\0', 'b\0\0', '\xff', '\xff\xff', 'a\xff', '\xc3(', '\xed\xa0\x80'].map(
     (each) => each as ByteString,
@@ -169,27 +174,33 @@ const hurtingBytes: readonly ByteString[] = [
   ...texts('http://n4:99999', 'http://n4', 'unix://n4:1', '%FF', '\u2028', '\u{1f980}'),
 ];
 
-/** The ends of all types and what is beside them; unsigned fields read negative ones as the largest. */
-const hurtingNumbers: readonly bigint[] = [0n, 1n, 31n, 32n, 53n, 63n].flatMap((bits) => {
+/**
+ * The boundaries of all integer types and their neighbours. Unsigned fields decode negative values as very
+ * large ones.
+ */
+const edgeCaseNumbers: readonly bigint[] = [0n, 1n, 31n, 32n, 53n, 63n].flatMap((bits) => {
   const end = 1n << bits;
   return [end - 1n, end, end + 1n, -end, -end - 1n].map((each) => BigInt.asIntN(64, each));
 });
 
-/** How deep friendly txns, and those of a hostile one that are not all the same, are nested. */
+/** The maximum nesting depth of txns in friendly and hostile requests. `nestedTxn` goes deeper. */
 const friendlyDepth = 2;
 const hostileDepth = 6;
 
-/** Of a large message's optional fields about two are there: with more of them a range would show nothing. */
+/**
+ * The probability that an optional field is present. A large message gets about two, because a range with
+ * more filters would match nothing.
+ */
 function optionalShare({ fields }: AnySchema): readonly [number, number] {
   return [2, Math.max(5, fields.filter(({ presence }) => presence === 'optional').length)];
 }
 
-/** One message on its way. */
-class Draw {
+/** Generates one message. */
+class MessageGenerator {
   private readonly random: RandomStream;
   private readonly options: AnyRequestOptions;
   private readonly isHostile: boolean;
-  /** Elements of lists and bytes that may still come. */
+  /** The remaining size budget, in list elements and bytes. */
   private left: number;
 
   constructor(random: RandomStream, options: AnyRequestOptions, isHostile: boolean) {
@@ -200,14 +211,17 @@ class Draw {
   }
 
   message(schema: AnySchema): Uint8Array {
-    if (schema === rpcs.txn.request && this.hurts(12)) return this.nestedTxn();
+    if (schema === rpcs.txn.request && this.drawEdgeCase(12)) return this.nestedTxn();
     const writer = new ProtobufWriter();
     this.fields(writer, schema, 0);
     return writer.finish();
   }
 
-  /** Whether something hurts here: in one of so many places of a hostile request. */
-  private hurts(places = 3): boolean {
+  /**
+   * Draws whether to use an edge case here: one time in `places` for a hostile request, never for a friendly
+   * one.
+   */
+  private drawEdgeCase(places = 3): boolean {
     return this.isHostile && this.random.chance(1, places);
   }
 
@@ -221,13 +235,14 @@ class Draw {
       if (
         field.presence === 'oneof' &&
         field !== choices[chosen] &&
-        !(choices.includes(field) && this.hurts(12))
+        !(choices.includes(field) && this.drawEdgeCase(12))
       )
         continue;
       if (field.presence === 'optional' && !random.chance(...optionalShare(schema))) continue;
-      if (field.presence !== 'optional' && this.hurts(12)) continue;
-      const count = field.repeated ? this.count() : this.hurts(24) ? 2 : 1;
-      // A comparison's target names the operand that is there: both are in the same order.
+      if (field.presence !== 'optional' && this.drawEdgeCase(12)) continue;
+      const count = field.repeated ? this.count() : this.drawEdgeCase(24) ? 2 : 1;
+      // A comparison's `target` must name the operand that is set. The enum and the oneof have the same
+      // order.
       const isTarget = field.name === 'target' && choices.length > 0;
       if (field.repeated && field.type.kind === 'enum') this.packed(writer, field, count);
       else for (let i = 0; i < count; i++) this.value(writer, schema, field, isTarget ? chosen : -1, depth);
@@ -238,10 +253,10 @@ class Draw {
     return depth < 2 * (this.isHostile ? hostileDepth : friendlyDepth);
   }
 
-  /** Of a list's elements. Lists in lists share what is left. */
+  /** Draws a list's length. Nested lists share the size budget. */
   private count(): number {
     const { random } = this;
-    const wanted = this.hurts(8) ? random.pick([129, 1000, this.left]) : random.below(4);
+    const wanted = this.drawEdgeCase(8) ? random.pick([129, 1000, this.left]) : random.below(4);
     const count = Math.min(wanted, this.left);
     this.left -= count;
     return count;
@@ -264,7 +279,7 @@ class Draw {
         writer.byteString(number, this.byteString(nameIn(schema), field.name));
         return;
       case 'enum':
-        writer.uint64(number, target >= 0 && !this.hurts() ? BigInt(target) : this.enumNumber(type.names));
+        writer.uint64(number, target >= 0 && !this.drawEdgeCase() ? BigInt(target) : this.enumNumber(type.names));
         return;
       case 'bool':
         writer.bool(number, this.random.chance(1, 4));
@@ -272,14 +287,14 @@ class Draw {
       default:
         writer.uint64(
           number,
-          this.hurts() ? this.random.pick(hurtingNumbers) : this.integer(nameIn(schema), field.name),
+          this.drawEdgeCase() ? this.random.pick(edgeCaseNumbers) : this.integer(nameIn(schema), field.name),
         );
     }
   }
 
   private enumNumber(names: readonly string[]): bigint {
-    if (!this.hurts()) return BigInt(this.random.below(names.length));
-    return this.random.pick([BigInt(names.length), 127n, 128n, ...hurtingNumbers]);
+    if (!this.drawEdgeCase()) return BigInt(this.random.below(names.length));
+    return this.random.pick([BigInt(names.length), 127n, 128n, ...edgeCaseNumbers]);
   }
 
   private packed(writer: ProtobufWriter, { number, type }: NamedField, count: number): void {
@@ -291,14 +306,14 @@ class Draw {
 
   private byteString(message: string, name: string): ByteString {
     const { random } = this;
-    if (this.hurts(24)) {
+    if (this.drawEdgeCase(24)) {
       const length = random.pick([255, 4096, this.left]);
       this.left = Math.max(0, this.left - length);
       return random.pick(['a', '\xff', '/']).repeat(length) as ByteString;
     }
-    // Many that differ, as long lists need them.
-    if (this.hurts(6)) return fromText(`k${random.below(10_000)}`);
-    if (this.hurts()) return random.pick(hurtingBytes);
+    // Long lists need many distinct keys.
+    if (this.drawEdgeCase(6)) return fromText(`k${random.below(10_000)}`);
+    if (this.drawEdgeCase()) return random.pick(edgeCaseBytes);
     const { values } = this.options;
     if (name === 'value' && values !== undefined) return random.pick(values);
     return random.pick(friendlyBytes[`${message}.${name}`] ?? friendlyBytes[name] ?? keys);
@@ -310,7 +325,7 @@ class Draw {
     if (name === 'lease' || (name === 'ID' && message.startsWith('Lease'))) return random.pick(leases);
     if (name === 'ID' || name === 'memberID' || name === 'targetID') return random.pick(members);
     if (name === 'TTL') return BigInt(random.between(1, 30));
-    // Any that is left, so that some history stays.
+    // Any revision that is not yet compacted, so that some history usually remains.
     if (message === 'CompactionRequest') return BigInt(random.between(compacted, revision + 1));
     if (name.endsWith('revision')) {
       const near = random.pick([compacted, revision, revision]) + random.between(-3, 2);
@@ -319,7 +334,10 @@ class Draw {
     return BigInt(random.below(4));
   }
 
-  /** A txn in a txn in a txn, in time and memory that grow only as its bytes do: written from its innermost end to its beginning. */
+  /**
+   * Generates deeply nested txns. The bytes are written backwards from the innermost txn, which takes linear
+   * time and memory.
+   */
   private nestedTxn(): Uint8Array {
     const levels = this.random.pick([130, 600, this.left]);
     const backwards: number[] = [];
@@ -337,25 +355,25 @@ class Draw {
   }
 }
 
-/** `PutRequest` of `etcdserverpb.PutRequest`. */
+/** Strips the package from a message name: `etcdserverpb.PutRequest` becomes `PutRequest`. */
 function nameIn({ name }: AnySchema): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
 // --- the v2 API
 
-/** As a member gets it from its v2 face: keys lie below /1. */
+/** Generates a v2 request as a member receives it from the v2 endpoint, with keys below /1. */
 export function anyV2Request(random: RandomStream, options: AnyRequestOptions = {}): V2Request {
   const isHostile = random.chance(options.hostilePercent ?? 0, 100);
-  const hurts = (): boolean => isHostile && random.chance(1, 3);
+  const drawEdgeCase = (): boolean => isHostile && random.chance(1, 3);
   const number = (): bigint =>
-    hurts()
-      ? BigInt.asUintN(64, random.pick(hurtingNumbers))
+    drawEdgeCase()
+      ? BigInt.asUintN(64, random.pick(edgeCaseNumbers))
       : BigInt(random.below((options.revision ?? 1) + 2));
-  const text = (): ByteString => random.pick(hurts() ? hurtingBytes : texts('', '1', '2'));
+  const text = (): ByteString => random.pick(drawEdgeCase() ? edgeCaseBytes : texts('', '1', '2'));
   const maybe = (): boolean => random.chance(1, 3);
-  const levels = hurts() ? random.pick([0, 100, options.sizeMax ?? usualSizeMax]) : random.between(1, 3);
-  const names = Array.from({ length: levels }, () => random.pick(hurts() ? hurtingBytes : keys.slice(0, 3)));
+  const levels = drawEdgeCase() ? random.pick([0, 100, options.sizeMax ?? usualSizeMax]) : random.between(1, 3);
+  const names = Array.from({ length: levels }, () => random.pick(drawEdgeCase() ? edgeCaseBytes : keys.slice(0, 3)));
   return makeV2Request({
     method: random.pick(texts('PUT', 'PUT', 'POST', 'DELETE', 'QGET')),
     path: `/1${cleanPath(`/${names.join('/')}` as ByteString)}` as ByteString,
@@ -364,7 +382,7 @@ export function anyV2Request(random: RandomStream, options: AnyRequestOptions = 
     prevValue: maybe() ? text() : emptyByteString,
     prevIndex: maybe() ? number() : 0n,
     prevExist: random.pick([null, null, true, false]),
-    expiration: hurts() ? random.pick(hurtingNumbers) : 0n,
+    expiration: drawEdgeCase() ? random.pick(edgeCaseNumbers) : 0n,
     recursive: maybe(),
     sorted: maybe(),
     refresh: random.pick([null, null, true]),

@@ -1,12 +1,14 @@
 /**
- * Audits. Beside its keys a member holds leases, users, roles and alarms, each twice: in memory, which answers, and in the backend, which is all
- * that a start or a snapshot's receiver has. Where the two part, clients notice only after the right crash and the right question:
+ * Audits that a member's memory matches its backend. A member holds leases, users, roles and alarms twice. It
+ * serves requests from memory, but a restart or a snapshot's receiver has only the backend. Clients notice a
+ * mismatch only after the right crash and the right request, while the audit finds it early:
  *
- *     entry 40 revokes lease 7      n2's memory: no lease      n2's backend: lease 7      broken, long before n2 starts again and has it back
- *     n3 installs entry 90          n3's memory: NOSPACE       n1 at entry 90: no alarm   broken, before n3 refuses what n1 applies
+ *     entry 40 revokes lease 7    n2's memory: no lease    n2's backend: lease 7       violation
+ *     n3 installs entry 90        n3's memory: NOSPACE     n1 at entry 90: no alarm    violation
  *
- * So both are read and compared, and with what others held at the same entry: every second, at each start and after each snapshot. What takes
- * reading all keys or pages is looked at once, when the run is over.
+ * The audit compares both copies with each other, and with other members at the same entry. It runs every
+ * second, at each start and after each snapshot. Checks that read all keys or pages run once, at the end of
+ * the run.
  */
 import type { Permission } from '../../../core/api/auth.ts';
 import { AssertionError } from '../../../core/base/assert.ts';
@@ -17,7 +19,7 @@ import type { Disk } from '../../../core/ports.ts';
 import { emptyHardState, type Entry } from '../../../core/raft/entry.ts';
 import { type ConfChange, ConfChangeType } from '../../../core/raft/membership.ts';
 import { decodeConfChange } from '../../../core/raft/wire.ts';
-import { isOfTheDisk } from '../../../core/server/apply.ts';
+import { isStorageError } from '../../../core/server/apply.ts';
 import { walDirectory } from '../../../core/server/boot.ts';
 import type { MemberConfig } from '../../../core/server/config.ts';
 import type { Member } from '../../../core/server/member.ts';
@@ -25,7 +27,7 @@ import { Alarms, type ClusterMember, type MemberState } from '../../../core/serv
 import type { Backend } from '../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
 import { formatSegmentName } from '../../../core/storage/wal/record.ts';
-import { lastRow, listSegments } from '../../../core/storage/wal/recover.ts';
+import { contiguousSuffix, listSegments } from '../../../core/storage/wal/recover.ts';
 import { readLog } from '../../../core/storage/wal/replay.ts';
 import { isValidPermission } from '../../../core/store/auth/permissions.ts';
 import { type AuthState, namesOf, readAuthState, rootName } from '../../../core/store/auth/records.ts';
@@ -47,19 +49,19 @@ export const auditGuarantees = {
   audited: {
     id: 'etcd/memory-matches-backend',
     guarantee:
-      'The leases, users, roles and alarms in a member’s memory are those in its backend, and those of every member at the same entry; each page of the backend is in use or free (etcd: the backend is the state machine).',
+      'The leases, users, roles and alarms in a member’s memory match its backend, and match every other member at the same entry. Each page of the backend is either in use or free (etcd: the backend is the state machine).',
   },
 } as const satisfies Record<string, Property>;
 
-type Tell = (invariant: 'audited', description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (invariant: 'audited', description: StructuredMessage, members: readonly number[]) => void;
 
-/** What is held, a line for each thing. */
+/** A member's state as a list of strings, one per lease, user, role or alarm. */
 type Inventory = readonly string[];
 
-/** By entry: what the first one held who was audited there. */
-type Seen = Map<number, { readonly member: number; readonly held: Inventory }>;
+/** By log index: the inventory of the first member that was audited at that index. */
+type InventoriesByIndex = Map<number, { readonly member: number; readonly held: Inventory }>;
 
-/** Whom a token was given to, and the hash of the password that he had then. */
+/** The user that a token was issued to, and that user's password hash at the time. */
 export interface TokenHolder {
   readonly username: ByteString;
   readonly password: ByteString | undefined;
@@ -69,35 +71,40 @@ export interface TokenHolder {
 
 export class Audit {
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<'audited', number>;
-  private readonly inventories: Seen = new Map();
-  private readonly trees: Seen = new Map();
-  /** By member: the entry that removed it. It never comes back. */
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<'audited', number>;
+  private readonly inventories: InventoriesByIndex = new Map();
+  private readonly trees: InventoriesByIndex = new Map();
+  /** By member id: the index of the entry that removed it. A removed id is never reused. */
   private readonly removedAt = new Map<bigint, number>();
 
-  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<'audited', number>) {
+  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<'audited', number>) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
+    this.report = report;
+    this.checkCounts = checkCounts;
   }
 
-  /** Between two inputs of a member whose disk has done nothing wrong. `tokens`: those that it knows. */
-  look(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
+  /**
+   * Audits a member between two inputs. No disk fault may have affected the member. `tokens` are its auth
+   * tokens.
+   */
+  check(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
     const { state } = member;
     if (state === null) return;
     const { index } = state.consistentIndex.position;
     const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
     this.onInventory(config.id, index, held, storedIn(state.backend, config));
-    const loose =
-      looseEnd(state.auth.records, tokens) ??
-      guessable(tokens) ??
-      wrongAccess(state.auth) ??
-      lostCompaction(state.store);
-    if (loose !== null) this.tell('audited', loose({ member: this.nameOf(config.id) }), [config.id]);
-    // Raft takes a snapshot's voters before the member has installed it.
-    if (member.appliedIndex === member.commitIndex) this.lookAtMembers(member, state, config.id);
-    // These follow the log that is replayed, not the backend. As in etcd, a snapshot has no name that its member has not published.
+    const problem =
+      findDanglingReference(state.auth.records, tokens) ??
+      findGuessableTokens(tokens) ??
+      findWrongAccess(state.auth) ??
+      findLostCompaction(state.store);
+    if (problem !== null) this.report('audited', problem({ member: this.nameOf(config.id) }), [config.id]);
+    // Raft adopts a snapshot's voters before the member installs the snapshot, so compare only when all is
+    // applied.
+    if (member.appliedIndex === member.commitIndex) this.checkMembers(member, state, config.id);
+    // This state follows the replayed log, not the backend. Names are left out because, as in etcd, a
+    // snapshot lacks the name of a member that has not published it yet.
     const tree = [
       `v2 index ${state.v2.currentIndex}`,
       `cluster version ${state.membership.version}`,
@@ -109,11 +116,11 @@ export class Audit {
             `${isLearner ? 'learner' : 'voter'} ${state.ids.foreign(id)} (peers: ${peerUrls.join()}; clients: ${clientUrls.join()})`,
         ),
     ];
-    this.agree(this.trees, config.id, member.appliedIndex, tree);
+    this.compareWithFirst(this.trees, config.id, member.appliedIndex, tree);
   }
 
-  /** Raft says twice who votes, and the member once more. */
-  private lookAtMembers(member: Member, { membership }: MemberState, id: number): void {
+  /** Checks that raft's configuration and the leader's progress tracker both match the member list. */
+  private checkMembers(member: Member, { membership }: MemberState, id: number): void {
     const status = member.status();
     if (status === null) return;
     const name = this.nameOf(id);
@@ -133,7 +140,10 @@ export class Audit {
       );
   }
 
-  /** It has just applied this change of the members. All would make the same mistake, so to agree is not enough. */
+  /**
+   * Checks the result of a membership change against an independent model. Comparing members is not enough,
+   * because they would all share the same bug.
+   */
   onChange(
     member: number,
     entry: Entry,
@@ -141,18 +151,18 @@ export class Audit {
     { membership, ids }: MemberState,
   ): void {
     const change = decodeConfChange(entry.data, ids);
-    const words = ({ id, isLearner, peerUrls }: Seat): string =>
+    const format = ({ id, isLearner, peerUrls }: MemberEntry): string =>
       `${isLearner ? 'learner' : 'voter'} ${ids.foreign(id)} (peers: ${peerUrls.join()})`;
     const wasThere = before.some(({ id }) => id === change.nodeId);
     const isGone = !wasThere && (this.removedAt.get(ids.foreign(change.nodeId)) ?? Infinity) < entry.index;
-    const owed = isGone ? before : changed(before, change);
-    if (owed.length < before.length) this.removedAt.set(ids.foreign(change.nodeId), entry.index);
+    const expected = isGone ? before : applyChange(before, change);
+    if (expected.length < before.length) this.removedAt.set(ids.foreign(change.nodeId), entry.index);
     this.compare(
       member,
-      [() => this.nameOf(member), membership.list().map(words)],
+      [() => this.nameOf(member), membership.list().map(format)],
       [
-        () => msg('audit/expected-members', 'what follows from entry {index}', { index: entry.index }),
-        owed.map(words),
+        () => msg('audit/expected-members', 'the expected result of entry {index}', { index: entry.index }),
+        expected.map(format),
       ],
     );
   }
@@ -164,10 +174,10 @@ export class Audit {
       [() => msg('audit/memory', "{member}'s memory", { member: name }), held],
       [() => msg('audit/backend', "{member}'s backend", { member: name }), stored],
     );
-    this.agree(this.inventories, member, index, held);
+    this.compareWithFirst(this.inventories, member, index, held);
   }
 
-  private agree(seen: Seen, member: number, index: number, held: Inventory): void {
+  private compareWithFirst(seen: InventoriesByIndex, member: number, index: number, held: Inventory): void {
     const first = seen.get(index);
     if (first === undefined) seen.set(index, { member, held });
     else
@@ -182,11 +192,14 @@ export class Audit {
       );
   }
 
-  /** A heap or a tree that is out of order is mostly in order again before anything is looked for in it. */
-  lookAtOrder(member: number, { lessor, watches }: MemberState): void {
-    const wrong = lessor.disorder() ?? watches.disorder();
+  /**
+   * Checks the lease heap and the watcher tree directly, because corruption there often disappears before a
+   * lookup exposes it.
+   */
+  checkDataStructures(member: number, { lessor, watches }: MemberState): void {
+    const wrong = lessor.findInconsistency() ?? watches.findInconsistency();
     if (wrong !== null)
-      this.tell(
+      this.report(
         'audited',
         msg('audit/corrupt-structure', 'on {member} {problem}', {
           member: this.nameOf(member),
@@ -196,13 +209,16 @@ export class Audit {
       );
   }
 
-  /** When the run is over. Those before a file of the log may be removed, and those behind it are not there yet: each must do alone. */
-  lookAtLog(member: number, disk: Disk): void {
-    const wrong = wrongInLog(disk);
+  /**
+   * Checks at the end of the run that each WAL segment is readable on its own, because earlier segments can
+   * be purged.
+   */
+  checkLog(member: number, disk: Disk): void {
+    const wrong = findLogProblem(disk);
     if (wrong !== null)
-      this.tell(
+      this.report(
         'audited',
-        msg('audit/corrupt-log', "{member}'s log is not in order: {problem}", {
+        msg('audit/corrupt-log', "{member}'s log is corrupt: {problem}", {
           member: this.nameOf(member),
           problem: wrong,
         }),
@@ -210,12 +226,15 @@ export class Audit {
       );
   }
 
-  /** A snapshot and a defragmentation copy the batch, in which a compaction has just emptied whole pages. Readers go another way. */
-  lookAtBatch(member: number, backend: Backend): void {
+  /**
+   * Checks that iterating the open batch, as snapshots and defragmentation do, yields the same changes as a
+   * read. The two use different code, and a compaction has just emptied whole pages.
+   */
+  checkBatch(member: number, backend: Backend): void {
     const copied: Revision[] = [];
     backend.hash((bucket, key) => bucket !== Buckets.key || copied.push(parseRevisionKey(key).revision) > 0);
     const name = this.nameOf(member);
-    const [stored, inCopy] = whereApart(changesIn(backend, true), copied);
+    const [stored, inCopy] = formatDifference(changesIn(backend, true), copied);
     this.compare(
       member,
       [() => msg('audit/backend', "{member}'s backend", { member: name }), stored],
@@ -223,10 +242,13 @@ export class Audit {
     );
   }
 
-  /** A snapshot has taken the place of entries that may have ended any of its tokens. */
+  /**
+   * Checks that installing a snapshot dropped all tokens, because the skipped entries may have invalidated
+   * any of them.
+   */
   onInstalled(member: number, tokens: number): void {
     if (tokens > 0)
-      this.tell(
+      this.report(
         'audited',
         msg('audit/tokens-survive-snapshot', '{member} keeps tokens from before its snapshot', {
           member: this.nameOf(member),
@@ -235,12 +257,12 @@ export class Audit {
       );
   }
 
-  /** All that can be looked at, when it has applied all that there is. */
-  lookAtAll(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
+  /** Runs all audits. The member must have applied all committed entries. */
+  checkAll(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
     if (member.state === null) return;
     const { lessor, store, backend } = member.state;
     const name = this.nameOf(config.id);
-    this.look(member, config, tokens);
+    this.check(member, config, tokens);
     const attached = lessor
       .list()
       .flatMap(({ id, keys }) => [...keys].map((key) => `key ${key} on lease ${id}`));
@@ -254,18 +276,18 @@ export class Audit {
       [() => msg('audit/store', "{member}'s store", { member: name }), leased],
     );
     if (!store.compacting) {
-      const [inIndex, stored] = whereApart(indexed(store), changesIn(backend));
+      const [inIndex, stored] = formatDifference(indexed(store), changesIn(backend));
       this.compare(
         config.id,
         [() => msg('audit/index', "{member}'s index", { member: name }), inIndex],
         [() => msg('audit/backend', "{member}'s backend", { member: name }), stored],
       );
     }
-    const wrong = wrongIn(backend);
+    const wrong = findBackendProblem(backend);
     if (wrong !== null)
-      this.tell(
+      this.report(
         'audited',
-        msg('audit/corrupt-backend', "{member}'s backend is not in order: {problem}", {
+        msg('audit/corrupt-backend', "{member}'s backend is corrupt: {problem}", {
           member: name,
           problem: wrong,
         }),
@@ -277,7 +299,7 @@ export class Audit {
     member: number,
     ...sides: readonly (readonly [holder: () => MessageField, held: Inventory])[]
   ): void {
-    this.looked.audited++;
+    this.checkCounts.audited++;
     const [first = [], second = []] = sides.map(([, held]) => held);
     if (first.length === second.length && first.every((line, at) => line === second[at])) return;
     for (const [at, [holder, held]] of sides.entries()) {
@@ -285,9 +307,9 @@ export class Audit {
       const known = new Set(theirs);
       const alone = held.find((line) => !known.has(line));
       if (alone !== undefined)
-        return this.tell(
+        return this.report(
           'audited',
-          msg('audit/mismatch', '{holder} has {item}, and {other} has not', {
+          msg('audit/mismatch', '{holder} has {item}, but {other} does not', {
             holder: holder(),
             item: alone,
             other: other?.() ?? '',
@@ -298,20 +320,23 @@ export class Audit {
   }
 }
 
-type Seat = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
+type MemberEntry = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
 
-/** The members after a change; as before, if there would be no voter, too many learners, or two of one id or URL (etcd: ValidateConfigurationChange). */
-function changed(before: readonly Seat[], { type, nodeId: id, context }: ConfChange): readonly Seat[] {
+/**
+ * Returns the members after a change. The change is ignored if it would leave no voter, too many learners, or
+ * a duplicate id or URL (etcd: ValidateConfigurationChange).
+ */
+function applyChange(before: readonly MemberEntry[], { type, nodeId: id, context }: ConfChange): readonly MemberEntry[] {
   const known = before.find((each) => each.id === id);
   const others = before.filter((each) => each !== known);
   if (type === ConfChangeType.removeNode) return others.some(({ isLearner }) => !isLearner) ? others : before;
-  const asked = JSON.parse(toText(fromBytes(context)) || '{}') as {
+  const requested = JSON.parse(toText(fromBytes(context)) || '{}') as {
     peerURLs?: string[] | null;
     isPromote?: boolean;
   };
-  if (asked.isPromote === true)
+  if (requested.isPromote === true)
     return known === undefined ? before : [...others, { ...known, isLearner: false }];
-  const peerUrls = asked.peerURLs ?? [];
+  const peerUrls = requested.peerURLs ?? [];
   if (others.some((each) => each.peerUrls.some((url) => peerUrls.includes(url)))) return before;
   if (type === ConfChangeType.updateNode)
     return known === undefined ? before : [...others, { ...known, peerUrls }];
@@ -320,8 +345,8 @@ function changed(before: readonly Seat[], { type, nodeId: id, context }: ConfCha
   return known === undefined && id !== 0 && hasRoom ? [...others, { id, isLearner, peerUrls }] : before;
 }
 
-/** What names a user or a role that is gone: it would count again for the next one of that name. */
-function looseEnd(
+/** Finds a reference to a deleted user or role. It would become valid again if the name were reused. */
+function findDanglingReference(
   { users, roles }: AuthState,
   tokens: readonly TokenHolder[],
 ): PendingMessage<'member'> | null {
@@ -329,7 +354,7 @@ function looseEnd(
     const gone = users.get(name)?.roles.find((role) => role !== rootName && roles.get(role) === undefined);
     if (gone !== undefined)
       return (context) =>
-        msg('audit/deleted-role', 'on {member} user {user} has the role {role}, which is gone', {
+        msg('audit/deleted-role', 'on {member}, user {user} still has the deleted role {role}', {
           ...context,
           user: name,
           role: gone,
@@ -339,21 +364,21 @@ function looseEnd(
   return stale === undefined
     ? null
     : (context) =>
-        msg('audit/stale-token', 'on {member} a token of {username} has outlived his password', {
+        msg('audit/stale-token', 'on {member}, a token of {username} is still valid after the password changed', {
           ...context,
           username: stale.username,
         });
 }
 
-function guessable(tokens: readonly TokenHolder[]): PendingMessage<'member'> | null {
+function findGuessableTokens(tokens: readonly TokenHolder[]): PendingMessage<'member'> | null {
   const secrets = new Set(tokens.map(({ secret }) => secret));
   return secrets.size < tokens.length
     ? (context) =>
-        msg('audit/guessable-tokens', 'on {member} two tokens differ only by their numbers', context)
+        msg('audit/guessable-tokens', 'on {member}, two tokens differ only in their log index, so they are guessable', context)
     : null;
 }
 
-function lostCompaction({
+function findLostCompaction({
   compacting,
   compactRevision,
   finishedCompactRevision,
@@ -362,16 +387,16 @@ function lostCompaction({
   return (context) =>
     msg(
       'audit/lost-compaction',
-      'on {member} the compaction at revision {compactRevision} is neither done nor planned',
+      'on {member}, the compaction at revision {compactRevision} is neither finished nor scheduled',
       { ...context, compactRevision },
     );
 }
 
-/** So many keys are tried of those at which permissions begin or end. */
+/** How many of the permissions' boundary keys are tested. */
 const triedKeysMax = 16;
 
-/** A member keeps what it has worked out about a user. Here it is worked out anew, permission by permission. */
-function wrongAccess(auth: AuthStore): PendingMessage<'member'> | null {
+/** Checks a member's cached permissions for each user against a direct evaluation of the user's roles. */
+function findWrongAccess(auth: AuthStore): PendingMessage<'member'> | null {
   const { enabled, revision, users, roles } = auth.records;
   if (!enabled) return null;
   const grantedTo = (names: readonly ByteString[]): Permission[] =>
@@ -393,7 +418,7 @@ function wrongAccess(auth: AuthStore): PendingMessage<'member'> | null {
         return (context) =>
           msg(
             'audit/wrong-permission',
-            'on {member} what {username} may do to the key {key} is not what his roles say',
+            "on {member}, the access of {username} to the key {key} does not match the user's roles",
             { ...context, username, key },
           );
     }
@@ -409,7 +434,7 @@ function inventoryOf(
   alarms: Alarms,
   config: MemberConfig,
 ): Inventory {
-  // Otherwise a start forgets the time left, as in etcd.
+  // Without persisted checkpoints, a restart forgets the remaining TTL, as in etcd.
   const left = ({ remainingTtl }: StoredLease): number => (config.persistLeaseCheckpoints ? remainingTtl : 0);
   return [
     ...leases.map((lease) => `lease ${lease.id} (${lease.ttl} s, checkpoint ${left(lease)} s)`),
@@ -437,7 +462,10 @@ export function storedLeases(backend: Backend): StoredLease[] {
   return leases;
 }
 
-/** Without the deletes: the one at a compaction's own revision is stored for watchers, and no read needs it. */
+/**
+ * Lists the changes in the key index, without deletes. A delete at the compaction revision is stored only for
+ * watchers, so the index may lack it.
+ */
 function indexed(store: MvccStore): Revision[] {
   const changes: Revision[] = [];
   store.visitHistories((_key, generations) => {
@@ -448,13 +476,16 @@ function indexed(store: MvccStore): Revision[] {
   return changes.sort(compareRevisions);
 }
 
-/** Of two ascending lists: from where they differ, in words. They have thousands of changes, and mostly no words are needed. */
-function whereApart(one: readonly Revision[], other: readonly Revision[]): [Inventory, Inventory] {
+/**
+ * Formats two ascending lists from their first difference on. They hold thousands of changes and are usually
+ * equal, so the common prefix is not formatted.
+ */
+function formatDifference(one: readonly Revision[], other: readonly Revision[]): [Inventory, Inventory] {
   const common = Math.min(one.length, other.length);
   let same = 0;
   while (same < common && compareRevisions(one[same] as Revision, other[same] as Revision) === 0) same++;
-  const words = ({ main, sub }: Revision): string => `change ${main}.${sub}`;
-  return [one.slice(same).map(words), other.slice(same).map(words)];
+  const format = ({ main, sub }: Revision): string => `change ${main}.${sub}`;
+  return [one.slice(same).map(format), other.slice(same).map(format)];
 }
 
 function changesIn(backend: Backend, withDeletes = false): Revision[] {
@@ -469,35 +500,35 @@ function changesIn(backend: Backend, withDeletes = false): Revision[] {
   return changes;
 }
 
-/** A reader that never ends keeps all later pages from being used again. */
-function wrongIn(backend: Backend): MessageField | null {
-  if (backend.openReaders > 0) return msg('audit/leaked-reader', 'a read of it has never ended');
+/** Checks the backend's pages. A leaked reader prevents all pages freed after it from being reused. */
+function findBackendProblem(backend: Backend): MessageField | null {
+  if (backend.openReaders > 0) return msg('audit/leaked-reader', 'a read transaction was never ended');
   if (backend.waitingCommits > 1)
-    return msg('audit/leaked-pages', 'pages that nobody reads are not used again');
+    return msg('audit/leaked-pages', 'pages that no reader needs are not reused');
   try {
     backend.audit();
     return null;
   } catch (error) {
-    if (!isOfTheDisk(error) && !(error instanceof AssertionError)) throw error;
+    if (!isStorageError(error) && !(error instanceof AssertionError)) throw error;
     return error.message;
   }
 }
 
-function wrongInLog(disk: Disk): MessageField | null {
+function findLogProblem(disk: Disk): MessageField | null {
   if (disk.list(walDirectory).filter((name) => name.endsWith('.wal')).length < 2) return null;
   let before = emptyHardState;
-  for (const segment of lastRow(listSegments(disk, walDirectory))) {
+  for (const segment of contiguousSuffix(listSegments(disk, walDirectory))) {
     try {
       const { hardState } = readLog(disk, walDirectory, [segment], null, new NodeIdTable()).replay;
       if (hardState.term < before.term || hardState.commit < before.commit)
-        return msg('audit/missing-hard-state', '{segment} does not tell of term {term} and entry {commit}', {
+        return msg('audit/missing-hard-state', '{segment} lacks the hard state with term {term} and commit index {commit}', {
           segment: formatSegmentName(segment),
           term: before.term,
           commit: before.commit,
         });
       before = hardState;
     } catch (error) {
-      if (!isOfTheDisk(error)) throw error;
+      if (!isStorageError(error)) throw error;
       return error.message;
     }
   }

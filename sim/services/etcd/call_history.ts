@@ -1,7 +1,7 @@
 /**
- * The calls and watches of a run's clients: requests and responses of etcd's API, as they were sent and received. Checkers read them as a
- * history of the whole store (`etcdHistoryOf`), and as one register for each key that nobody wrote in another way (`registersOf`); people read
- * them in the trace.
+ * Records the calls and watches of a run's clients, as requests and responses of etcd's API. Checkers read
+ * them as a history of the whole store (`etcdHistoryOf`), and as one register per key that is only written by
+ * single-key operations (`registersOf`). They also appear in the trace.
  */
 import { errors } from '../../../core/api/errors.ts';
 import type { Compare, PutRequest } from '../../../core/api/kv.ts';
@@ -27,7 +27,7 @@ import type {
   KeeperId,
   KeeperState,
   Outcome,
-  WatchAnswer,
+  WatchUpdate,
   WatchId,
   WatchOptions,
 } from '../../../core/client/api.ts';
@@ -35,7 +35,7 @@ import type { Caller, CallId, ClientObserver } from '../../../core/client/calls.
 import { nsPerMs } from '../../../core/limits.ts';
 import { authRefusalOf, isAboutAuth } from './checkers/auth.ts';
 import { requestJson, watchRequestJson } from './checkers/history/call_json.ts';
-import { commandText, pairsText } from './checkers/history/call_words.ts';
+import { commandText, pairsText } from './checkers/history/call_format.ts';
 import {
   type AuthInput,
   type AuthOperation,
@@ -44,7 +44,7 @@ import {
   type EtcdRequest,
   type EtcdResponse,
   inRange,
-  isJudged,
+  isCheckedRequest,
   isLocalRead,
   isOneKey,
   type ReceivedResponse,
@@ -64,33 +64,36 @@ import type { World } from './world.ts';
 import { toKvOperation } from './checkers/history/register_conversion.ts';
 import { msg } from '../../base/message.ts';
 
-/** A request that changes or shows keys or leases (of users and roles: `RecordedCall<AuthCall>`), and its answer. */
+/** A key or lease request and its outcome. Auth requests use `RecordedCall<AuthCall>`. */
 export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
-  /** Unique among all calls of a run, counting up from 1 in their order. */
+  /** Unique within a run, increasing from 1 in call order. */
   readonly id: number;
-  /** Who called. After an unknown outcome a client goes on under a new number, for its old one may still be at it. */
+  /**
+   * The logical process that made the call. After an unknown outcome a client continues as a new process,
+   * because the old call may still take effect.
+   */
   readonly process: number;
   /** The client's name on the timeline. */
   readonly client: string;
-  /** Times tie, so events are ordered by (ns, sequence). */
+  /** Timestamps can tie, so events are ordered by (ns, sequence). */
   readonly callNs: number;
   readonly callSequence: number;
-  /** -1: no answer yet. */
+  /** -1 until the call returns. */
   returnNs: number;
   returnSequence: number;
   readonly request: Request;
-  /** Who the client was signed in as; null: nobody. */
+  /** The credentials that the client was authenticated with, or null. */
   readonly user: Credentials | null;
-  /** A text method of the script's client made it (`textRequests`). */
+  /** Whether the call came from one of the workload client's string methods (`textRequests`). */
   readonly isText: boolean;
-  /** Null as long as it is under way. */
+  /** Null while the call is pending. */
   outcome: Outcome | null;
 }
 
 type Credentials = SignIn['authenticate'];
 type AuthCall = AuthRequest | SignIn;
 
-/** A watch of a script, across all streams that carried it. */
+/** A script's watch, across all the streams that carried it. */
 export interface RecordedWatch extends WatchRecord {
   readonly responses: ReceivedResponse[];
 }
@@ -98,7 +101,7 @@ export interface RecordedWatch extends WatchRecord {
 /** The calls and watches of a run's clients, and the counters that number them. */
 export class CallHistory {
   readonly calls: RecordedCall[] = [];
-  /** What was asked about users and roles. */
+  /** The calls about users and roles. */
   readonly authCalls: RecordedCall<AuthCall>[] = [];
   readonly watches: RecordedWatch[] = [];
   /** See `RunInfo.unscriptedOperations`. */
@@ -121,8 +124,8 @@ export class CallHistory {
     return ++this.processes;
   }
 
-  /** A member has proposed this by itself. To the checkers it is a call that never gets its answer. */
-  addUnasked(member: string, request: EtcdRequest, callNs: number): void {
+  /** Records a request that a member proposed on its own. Checkers treat it as a call that never returns. */
+  addInternalRequest(member: string, request: EtcdRequest, callNs: number): void {
     this.calls.push({
       id: this.nextId(),
       process: this.newProcess(),
@@ -138,12 +141,15 @@ export class CallHistory {
     });
   }
 
-  /** Whether scripts used more of etcd than single keys by text. */
+  /** Whether the workload used more than the string methods on single keys. */
   get isMoreThanKeys(): boolean {
     return this.watches.length > 0 || this.calls.some(({ isText }) => !isText);
   }
 
-  /** Takes what is over from the record of the same run that went further: it is the same there, and one copy is enough. */
+  /**
+   * Saves memory by sharing completed calls and watch responses with the history of the same run that has
+   * advanced further.
+   */
   shareWith(further: CallHistory): void {
     const { calls, watches } = this;
     calls.forEach(({ returnSequence }, i) => {
@@ -154,7 +160,7 @@ export class CallHistory {
     });
   }
 
-  /** Every key that a request names by itself and that can be asked for as text, in the order of text. */
+  /** Returns the keys that single-key requests name and that are valid UTF-8, sorted. */
   keys(): string[] {
     const keys = new Set<ByteString>();
     for (const { request } of this.calls) addKeys(request, keys);
@@ -175,60 +181,67 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
   }
 }
 
-// --- writing it down
+// --- recording
 
-/** A call under way. */
-interface Open {
+/** A pending call. */
+interface PendingCall {
   readonly operation: number;
   readonly invokeEvent: number;
-  /** Null for requests that no checker judges. */
+  /** Null for requests that no checker covers. */
   readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome'> | null;
   readonly by: Caller;
-  /** Whom the client is if it succeeds; null: who it was. */
+  /** The client's credentials if the call succeeds, or null if they do not change. */
   readonly signsInAs: Credentials | null;
   readonly isText: boolean;
-  /** An intervention made it, not the client's script. */
-  readonly isByHand: boolean;
+  /** Whether the nemesis or the user injected the call, as opposed to the client's script. */
+  readonly isInjected: boolean;
   readonly attempts: Attempts;
 }
 
-/** Who called, and when. */
-type Moment = Pick<RecordedCall, 'id' | 'process' | 'callNs' | 'callSequence'>;
+/** The caller and the time of a call. */
+type CallStart = Pick<RecordedCall, 'id' | 'process' | 'callNs' | 'callSequence'>;
 
 /**
- * Writes down the calls and watches of one client: for checkers into the run's history, for people into its trace.
+ * Records one client's calls and watches in the run's history (for checkers) and in its trace (for people).
  *
- * A trace's texts are JSON. Calls of a script's text methods stand there as the script made them, `{"kind":"put","key":"x","value":"1"}`; requests
- * of etcd's API have `words` for people in front, and the request as in history files.
+ * Trace texts are JSON. A string method's call appears as the script made it:
+ * `{"kind":"put","key":"x","value":"1"}`. Any other request has a `description` field, followed by the
+ * request in the format of history files.
  */
 export class CallRecorder implements ClientObserver {
-  /** The next call is one of a script's text method. */
+  /** Whether the next call comes from a string method. */
   isText = false;
-  /** The next call or watch is made by an intervention, `cause` is its trace row; null: by the client's script or its keepers. */
-  byHand: { readonly cause: number } | null = null;
-  /** Who the script is signed in as. */
+  /**
+   * Set if the next call or watch is injected, with the trace event that causes it. Null if it comes from the
+   * client's script or a lease keeper.
+   */
+  injected: { readonly cause: number } | null = null;
+  /** The credentials that the script is authenticated with. */
   user: Credentials | null = null;
   private readonly world: World;
   private readonly history: CallHistory;
   private readonly endpoint: number;
   private readonly client: string;
-  private readonly open = new Map<CallId, Open>();
+  private readonly open = new Map<CallId, PendingCall>();
   private readonly watches = new Map<WatchId, RecordedWatch>();
-  /** Of watches that the script has not canceled: how many of their responses it has read. */
+  /** For each watch that the script has not canceled, how many of its responses the script has read. */
   private readonly readers = new Map<WatchId, { readonly record: RecordedWatch; read: number }>();
-  /** Who calls in the history: the script, each keeper, and the client by itself can each have a call open. */
+  /**
+   * The script's logical process in the history. Each lease keeper and the client library have their own,
+   * because each can have a call pending.
+   */
   private process: number;
   private readonly keepers = new Map<KeeperId, number>();
-  /** The last renewal of each keeper that goes on. */
-  private readonly kept = new Map<KeeperId, { readonly open: Open; readonly untilNs: number }>();
+  /** The last renewal of each active lease keeper. */
+  private readonly kept = new Map<KeeperId, { readonly open: PendingCall; readonly untilNs: number }>();
   private ownProcess = 0;
-  /** When it last got a new token by itself; Infinity while it does. */
+  /** When the client library last refreshed its token. Infinity during a refresh. */
   private signedInNs = -Infinity;
-  /** The renewal of a keeper that is being answered now. */
-  private renewed: { readonly open: Open; readonly keeper: KeeperId; readonly ttlSeconds: number } | null =
+  /** The lease renewal whose response is being handled. */
+  private renewed: { readonly open: PendingCall; readonly keeper: KeeperId; readonly ttlSeconds: number } | null =
     null;
 
-  /** `process` is who calls in the history, client `number` of the run. */
+  /** `number` is the client's number in the run, and `process` its logical process in the history. */
   constructor(world: World, history: CallHistory, number: number, process: number) {
     this.world = world;
     this.history = history;
@@ -237,26 +250,26 @@ export class CallRecorder implements ClientObserver {
     this.process = process;
   }
 
-  /** Calls under way. */
+  /** The number of pending calls. */
   get openCalls(): number {
     return this.open.size;
   }
 
-  /** Watches that nobody has ended: those of the script that go on hearing. */
+  /** The watches that have not been canceled. */
   get openWatches(): Iterable<RecordedWatch> {
     return this.watches.values();
   }
 
-  /** One of these that is not among the ids; undefined: there is none. */
-  watchBeside(ids: ReadonlySet<WatchId>): RecordedWatch | undefined {
-    // One that was refused waits for the new token.
+  /** Returns an open watch whose id is not in `ids`, if there is one. */
+  findWatchExcept(ids: ReadonlySet<WatchId>): RecordedWatch | undefined {
+    // A rejected watch may be waiting for the new token.
     if (this.signedInNs === Infinity) return undefined;
     for (const [id, record] of this.watches) if (!ids.has(id)) return record;
     return undefined;
   }
 
-  /** The history's id of a call, and the trace row of its invocation. */
-  placeOf(call: CallId): { readonly operation: number; readonly invokeEvent: number } {
+  /** Returns a call's id in the history and the trace event of its invocation. */
+  invocationOf(call: CallId): { readonly operation: number; readonly invokeEvent: number } {
     return this.open.get(call) ?? { operation: 0, invokeEvent: -1 };
   }
 
@@ -264,83 +277,92 @@ export class CallRecorder implements ClientObserver {
 
   onInvoke(id: CallId, request: ClientRequest, by: Caller, options: CallOptions): void {
     const isText = by.kind === 'script' && this.isText;
-    const { byHand } = this;
+    const { injected } = this;
     this.isText = false;
-    this.byHand = null;
-    const moment: Moment = {
+    this.injected = null;
+    const start: CallStart = {
       id: this.history.nextId(),
-      // Nobody waits for a call made by hand, so each such call is somebody of its own.
-      process: byHand === null ? this.processOf(by) : this.history.newProcess(),
+      // An injected call is concurrent with all others, so it gets its own logical process.
+      process: injected === null ? this.processOf(by) : this.history.newProcess(),
       callNs: this.world.scheduler.nowNs,
       callSequence: this.history.nextSequence(),
     };
     const timeoutNs = Math.round((options.timeoutMs ?? this.world.knob('clientTimeoutMs')) * nsPerMs);
     if (by.kind === 'client') this.signedInNs = Infinity;
-    if (by.kind !== 'script' || byHand !== null || request.kind === 'authenticate')
-      this.history.unscripted.push(moment.id);
+    if (by.kind !== 'script' || injected !== null || request.kind === 'authenticate')
+      this.history.unscripted.push(start.id);
     this.open.set(id, {
-      operation: moment.id,
-      invokeEvent: this.traceInvoke(moment, byHand?.cause ?? -1, request, isText),
-      record: this.record(moment, request, isText),
+      operation: start.id,
+      invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText),
+      record: this.record(start, request, isText),
       by,
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
-      isByHand: byHand !== null,
-      attempts: new Attempts(request, moment.callNs, timeoutNs, options.endpoint !== undefined),
+      isInjected: injected !== null,
+      attempts: new Attempts(request, start.callNs, timeoutNs, options.endpoint !== undefined),
     });
   }
 
   onSent(id: CallId, attempt: RequestId): void {
     const open = this.open.get(id);
-    if (open !== undefined) this.judge(open, open.attempts.onSent(attempt));
+    if (open !== undefined) this.reportProblem(open, open.attempts.onSent(attempt));
   }
 
-  /** Before the client hears of it. Null: the connection was refused. */
-  onAnswer(attempt: RequestId, response: ClientResponse | null): void {
+  /** Called before the client handles a response. Null means that the connection was refused. */
+  onResponse(attempt: RequestId, response: ClientResponse | null): void {
     for (const { attempts } of this.open.values())
-      if (attempts.underWay === attempt) attempts.onAnswer(response, this.world.scheduler.nowNs);
+      if (attempts.inFlight === attempt) attempts.onResponse(response, this.world.scheduler.nowNs);
   }
 
-  /** After the client has heard an answer. If that renewed a keeper's lease, the keeper has gone by it. */
-  onHeard(stateOf: (keeper: KeeperId) => KeeperState): void {
+  /**
+   * Called after the client has handled a response. If it renewed a keeper's lease, checks that the keeper
+   * updated its deadline.
+   */
+  onResponseHandled(stateOf: (keeper: KeeperId) => KeeperState): void {
     const { renewed } = this;
     if (renewed === null) return;
     this.renewed = null;
     const { open, keeper, ttlSeconds } = renewed;
     const state = stateOf(keeper);
-    this.judge(open, open.attempts.onRenewed(ttlSeconds, state));
+    this.reportProblem(open, open.attempts.onRenewed(ttlSeconds, state));
     if (state.kind === 'kept') this.kept.set(keeper, { open, untilNs: state.untilNs });
   }
 
-  /** After a timer of the client. Who gives a lease up too soon does no wrong in any history, and can hold no lock. */
+  /**
+   * Called after a client timer. Checks that no keeper gives up a lease early. The history would not show
+   * that, but such a client could not hold a lock.
+   */
   onTimer(stateOf: (keeper: KeeperId) => KeeperState): void {
     for (const [keeper, { open, untilNs }] of this.kept) {
       const state = stateOf(keeper);
       if (state.kind !== 'kept') this.kept.delete(keeper);
       if (state.kind === 'lost' && state.reason === 'silent' && this.world.scheduler.nowNs < untilNs)
-        this.judge(open, (context) =>
+        this.reportProblem(open, (context) =>
           msg(
             'client/lease-abandoned',
-            '{client}, call {operation}: it has renewed a lease, and the client gives that up before its time',
+            '{client}, call {operation}: the client renewed a lease, but gave it up before it expired',
             context,
           ),
         );
     }
   }
 
-  private judge({ operation }: Open, wrong: CallProblem | null): void {
-    this.world.invariants.answers.onCall(this.endpoint, operation, wrong);
+  private reportProblem({ operation }: PendingCall, problem: CallProblem | null): void {
+    this.world.invariants.responses.onCall(this.endpoint, operation, problem);
   }
 
-  /** Written out: with a spread each record would get a shape of its own when its time of return is set. */
-  private record(moment: Moment, request: ClientRequest, isText: boolean): Open['record'] {
-    if (isJudged(request)) return this.keep(this.history.calls, moment, request, isText);
-    return isAboutAuth(request) ? this.keep(this.history.authCalls, moment, request, isText) : null;
+  /**
+   * The record's fields are listed explicitly: with a spread, V8 would give each record its own hidden class
+   * when the return time is set.
+   */
+  private record(start: CallStart, request: ClientRequest, isText: boolean): PendingCall['record'] {
+    if (isCheckedRequest(request)) return this.keep(this.history.calls, start, request, isText);
+    return isAboutAuth(request) ? this.keep(this.history.authCalls, start, request, isText) : null;
   }
 
   private keep<Request extends ClientRequest>(
     calls: RecordedCall<Request>[],
-    { id, process, callNs, callSequence }: Moment,
+    { id, process, callNs, callSequence }: CallStart,
     request: Request,
     isText: boolean,
   ): RecordedCall<Request> {
@@ -376,7 +398,7 @@ export class CallRecorder implements ClientObserver {
   }
 
   private traceInvoke(
-    { id, process }: Moment,
+    { id, process }: CallStart,
     cause: number,
     request: ClientRequest,
     isText: boolean,
@@ -397,7 +419,7 @@ export class CallRecorder implements ClientObserver {
     const { nowNs } = this.world.scheduler;
     if (open.by.kind === 'client') this.signedInNs = nowNs;
     if (outcome.status !== 'ok')
-      this.judge(open, open.attempts.onGivenUp(outcome.status, nowNs, this.signedInNs));
+      this.reportProblem(open, open.attempts.onGivenUp(outcome.status, nowNs, this.signedInNs));
     else if (open.by.kind === 'keeper' && outcome.response.kind === 'lease_keep_alive')
       this.renewed = { open, keeper: open.by.keeper, ttlSeconds: outcome.response.lease_keep_alive.TTL };
     if (record !== null) {
@@ -409,14 +431,14 @@ export class CallRecorder implements ClientObserver {
     if (open.by.kind === 'script' && outcome.status === 'ok' && open.signsInAs !== null)
       this.user = open.signsInAs;
     this.traceReturn(open, outcome);
-    if (outcome.status === 'unknown' && !open.isByHand) this.newProcessFor(open.by);
+    if (outcome.status === 'unknown' && !open.isInjected) this.newProcessFor(open.by);
   }
 
-  private traceReturn({ operation, invokeEvent, isText, isByHand }: Open, outcome: Outcome): void {
+  private traceReturn({ operation, invokeEvent, isText, isInjected }: PendingCall, outcome: Outcome): void {
     const { trace } = this.world;
     const status = statusNames.indexOf(outcome.status);
     const revision = outcome.status === 'ok' ? (revisionOf(outcome.response) ?? 0) : 0;
-    const text = returnText(outcome, isText, isByHand);
+    const text = returnText(outcome, isText, isInjected);
     trace.add(Kind.return, this.endpoint, invokeEvent, operation, status, revision, trace.string(text));
   }
 
@@ -434,21 +456,21 @@ export class CallRecorder implements ClientObserver {
     this.history.watches.push(record);
     this.watches.set(id, record);
     this.readers.set(id, { record, read: 0 });
-    const cause = this.byHand?.cause ?? -1;
-    this.byHand = null;
+    const cause = this.injected?.cause ?? -1;
+    this.injected = null;
     const opened = { kind: 'opened', ...watchRequestJson(request) };
     this.traceWatch(record, startRevisionOf(request), 0, opened, cause);
   }
 
-  onWatchAsked(id: WatchId): void {
-    this.world.invariants.conduct.onWatchAsked(this.endpoint, this.watches.has(id));
+  onWatchRequested(id: WatchId): void {
+    this.world.invariants.ordering.onWatchRequested(this.endpoint, this.watches.has(id));
   }
 
   onWatchResumed(id: WatchId, revision: number): void {
     const record = this.watches.get(id);
     if (record === undefined) return;
     this.world.facts.watchesResumed++;
-    this.world.invariants.conduct.onResumed(this.endpoint, record.id, revision, nextRevisionOf(record));
+    this.world.invariants.ordering.onResumed(this.endpoint, record.id, revision, nextRevisionOf(record));
     this.traceWatch(record, revision, 0, { kind: 'resumed' });
   }
 
@@ -461,21 +483,21 @@ export class CallRecorder implements ClientObserver {
     if (response.canceled) this.watches.delete(id);
   }
 
-  /** The script gets an answer of a watch; null: its time is up. */
-  onWatchRead(id: WatchId, answer: WatchAnswer | null): void {
+  /** Called when the script reads a watch response. Null means that the read timed out. */
+  onWatchRead(id: WatchId, result: WatchUpdate | null): void {
     const reader = this.readers.get(id);
     if (reader === undefined) return;
     const { request, responses } = reader.record;
-    const isOwed = (kind?: string): boolean =>
+    const isDeliverable = (kind?: string): boolean =>
       kind !== 'created' && (kind !== 'progress' || request.progress_notify === true);
-    if (!isOwed(answer?.kind)) return;
+    if (!isDeliverable(result?.kind)) return;
     const responseAt = (at: number) => responses[at]?.response as WatchResponse | undefined;
     let next = responseAt(reader.read);
-    while (next !== undefined && !isOwed(watchResponseKind(next))) next = responseAt(++reader.read);
-    // The end stays.
+    while (next !== undefined && !isDeliverable(watchResponseKind(next))) next = responseAt(++reader.read);
+    // A cancellation is never consumed: every later read returns it again.
     if (next?.canceled === false) reader.read++;
-    const owed = next === undefined ? null : answerOf(next);
-    this.world.invariants.conduct.onHanded(this.endpoint, reader.record.id, answer, owed);
+    const expected = next === undefined ? null : toWatchResult(next);
+    this.world.invariants.ordering.onWatchRead(this.endpoint, reader.record.id, result, expected);
   }
 
   onWatchCanceled(id: WatchId): void {
@@ -492,22 +514,22 @@ export class CallRecorder implements ClientObserver {
   }
 }
 
-// --- texts of the trace
+// --- trace texts
 
 function invocationJson(request: ClientRequest): Readonly<Record<string, unknown>> {
-  if (!isJudged(request)) return { words: request.kind.replaceAll('_', ' ') };
-  return { words: commandText(request), ...requestJson(request) };
+  if (!isCheckedRequest(request)) return { description: request.kind.replaceAll('_', ' ') };
+  return { description: commandText(request), ...requestJson(request) };
 }
 
-function returnText(outcome: Outcome, isText: boolean, isByHand: boolean): string {
+function returnText(outcome: Outcome, isText: boolean, isInjected: boolean): string {
   if (outcome.status !== 'ok') return outcome.message;
   const { response } = outcome;
-  if (isText) return JSON.stringify(textAnswer(response).value);
+  if (isText) return JSON.stringify(toTextResult(response).value);
   switch (response.kind) {
     case 'range': {
       const { kvs, count } = response.range;
-      // Who called by hand wants to know what was read.
-      return JSON.stringify(isByHand ? { words: pairsText(kvs, count), count } : { count });
+      // For an injected call, the trace also shows the values that were read.
+      return JSON.stringify(isInjected ? { description: pairsText(kvs, count), count } : { count });
     }
     case 'delete_range':
       return JSON.stringify({ deleted: response.delete_range.deleted });
@@ -524,29 +546,31 @@ function returnText(outcome: Outcome, isText: boolean, isByHand: boolean): strin
   }
 }
 
-function answerOf({
+function toWatchResult({
   canceled,
   compact_revision: compactRevision,
   header,
   events,
-}: WatchResponse): WatchAnswer {
+}: WatchResponse): WatchUpdate {
   if (canceled)
     return compactRevision > 0 ? { kind: 'compacted', compactRevision } : { kind: 'canceled', reason: '' };
   const { revision } = header;
   return events.length === 0 ? { kind: 'progress', revision } : { kind: 'events', revision, events };
 }
 
-/** The first revision that a watch asked for and has not heard of. */
+/** Returns the first revision that a watch has requested but not yet received. */
 function nextRevisionOf({ request, responses }: RecordedWatch): number {
   let next = request.start_revision ?? 0;
   for (const { response } of responses) {
-    const heard = response.events?.at(-1)?.kv.mod_revision ?? response.header.revision;
-    if (!response.created || next === 0) next = Math.max(next, heard + 1);
+    const received = response.events?.at(-1)?.kv.mod_revision ?? response.header.revision;
+    if (!response.created || next === 0) next = Math.max(next, received + 1);
   }
   return next;
 }
 
-/** The same text for all watchers that got the same. */
+/**
+ * Formats a watch response for the trace. Equal responses give equal text, whichever watcher received them.
+ */
 function watchJson(response: WatchResponse): object {
   const { events, compact_revision: compactRevision } = response;
   const kind = watchResponseKind(response);
@@ -561,11 +585,11 @@ function eventText({ type, kv: { key, value, mod_revision } }: Event): string {
     : `delete ${name} @${mod_revision}`;
 }
 
-// --- text methods
+// --- string methods
 
 /**
- * The text methods of a script's client: `get`, `put`, `delete` and `compareAndSwap` of one key, whose keys and values are text. What is sent, and
- * recorded, is a request of etcd's API; here it is made, and its answer becomes what the script is given.
+ * Builds the etcd requests behind the workload client's string methods: `get`, `put`, `delete` and
+ * `compareAndSwap` of one key.
  */
 export const textRequests = {
   get: (key: string): ClientRequest => ({ kind: 'range', range: { key: fromText(key) } }),
@@ -574,7 +598,7 @@ export const textRequests = {
     put: { key: fromText(key), value: fromText(value) },
   }),
   delete: (key: string): ClientRequest => ({ kind: 'delete_range', delete_range: { key: fromText(key) } }),
-  /** etcd's idiom: one txn; an absent key is one whose version is 0. */
+  /** As usual in etcd, this is one txn. An absent key has version 0. */
   compareAndSwap: (name: string, expected: string | null, value: string): ClientRequest => {
     const key = fromText(name);
     const compare: Compare =
@@ -593,14 +617,14 @@ interface KvCall {
   readonly value?: string;
 }
 
-export interface TextAnswer {
-  /** What the script is given. */
+export interface TextResult {
+  /** The value that is returned to the script. */
   readonly value: string | boolean | null;
-  /** The store's revision in the answer's header. */
+  /** The store's revision in the response header. */
   readonly revision: number;
 }
 
-export function textAnswer(response: SuccessResponse): TextAnswer {
+export function toTextResult(response: SuccessResponse): TextResult {
   if (response.kind === 'range') {
     const { header, kvs } = response.range;
     return { value: kvs[0] === undefined ? null : toText(kvs[0].value), revision: header.revision };
@@ -610,17 +634,17 @@ export function textAnswer(response: SuccessResponse): TextAnswer {
     const { header, deleted } = response.delete_range;
     return { value: deleted > 0, revision: header.revision };
   }
-  assert(response.kind === 'txn', `a ${response.kind} answers no call on keys`);
+  assert(response.kind === 'txn', `${response.kind} is not a response to a single-key call`);
   return { value: response.txn.succeeded, revision: response.txn.header.revision };
 }
 
-/** The call as a trace shows it: `{ kind: 'put', key: 'x', value: '1' }`. */
+/** Converts a call to its form in the trace: `{ kind: 'put', key: 'x', value: '1' }`. */
 function textCallJson(request: ClientRequest): KvCall {
   if (request.kind === 'range') return { kind: 'get', key: toText(request.range.key) };
   if (request.kind === 'delete_range') return { kind: 'delete', key: toText(request.delete_range.key) };
   if (request.kind === 'put') return { kind: 'put', ...pairJson(request.put) };
   const [compare, write] = request.kind === 'txn' ? [request.txn.compare[0], request.txn.success[0]] : [];
-  if (compare === undefined || write?.kind !== 'put') return fail(`a ${request.kind} is no call on one key`);
+  if (compare === undefined || write?.kind !== 'put') return fail(`${request.kind} is not a single-key call`);
   const { key, value } = pairJson(write.put);
   const expected = compare.target === 'VALUE' ? toText(compare.value) : null;
   return { kind: 'compareAndSwap', key, expected, value };
@@ -630,7 +654,7 @@ function pairJson({ key, value }: PutRequest): { readonly key: string; readonly 
   return { key: toText(key), value: toText(value ?? emptyByteString) };
 }
 
-// --- as checkers read it
+// --- conversion for checkers
 
 export function etcdHistoryOf(history: CallHistory): EtcdHistory {
   const { calls, watches } = history;
@@ -660,7 +684,7 @@ function operationWith<Input, Output>(
   };
 }
 
-/** What was asked about users and roles; where auth may have been on, with all that was asked about keys. */
+/** Returns the auth operations. If auth may have been enabled, the key operations are included. */
 function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
   const mayBeOn = authCalls.some(
     ({ request, outcome }) => request.kind === 'auth_enable' && outcome?.status !== 'fail',
@@ -672,8 +696,8 @@ function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
     .map((call) => {
       const request = call.request as AuthInput['request'];
       const { user } = call;
-      const who = user === null ? { user } : { user: user.name, password: user.password };
-      return operationWith(call, { request, ...who }, authOutcomeOf(call));
+      const caller = user === null ? { user } : { user: user.name, password: user.password };
+      return operationWith(call, { request, ...caller }, authOutcomeOf(call));
     })
     .sort((a, b) => a.callSequence - b.callSequence);
 }
@@ -682,35 +706,41 @@ function authOutcomeOf({ request, outcome }: RecordedCall<ClientRequest>): AuthO
   if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
   if (outcome.status === 'ok') return { status: 'ok', output: outcome.response };
   const error = outcome.error === null ? null : authRefusalOf(outcome.message);
-  // A call that has waited in vain for a new token was never sent, and is given the sign-in's error.
+  // A call whose token refresh failed was never sent. Its error belongs to the authentication request.
   const isOfSignIn =
     request.kind !== 'authenticate' && (error === 'authFailed' || error === 'noPasswordUser');
   return error === null || isOfSignIn ? { status: 'fail' } : { status: 'ok', output: error };
 }
 
-/** Refusals that say something about the store. */
+/** The errors that reveal something about the store's state. */
 const errorsOfStore: ReadonlyMap<string, StoreError> = new Map(
   storeErrors.map((name) => [errors[name].message, name]),
 );
 
 function outcomeOf({ request, outcome }: RecordedCall): EtcdOperation['outcome'] {
   if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
-  // The answer is of the request's kind.
+  // The response has the same kind as the request.
   if (outcome.status === 'ok') return { status: 'ok', output: outcome.response as EtcdResponse };
   const error = outcome.error === null ? undefined : errorsOfStore.get(outcome.message);
-  // A member that lags may not know yet what others have written long ago: of the store this says nothing.
+  // A lagging member can reject a revision that was committed long ago, so this error reveals nothing about
+  // the store.
   const isBehind = error === 'futureRevision' && isLocalRead(request);
   return error === undefined || isBehind
     ? { status: 'fail' }
     : { status: 'ok', output: { kind: 'error', error } };
 }
 
-/** The operations on single keys that can be judged key by key: on keys that nobody wrote in another way. */
+/**
+ * Returns the single-key operations that can be checked key by key: those on keys that no other kind of
+ * operation writes.
+ */
 export function registersOf({ calls }: CallHistory): KvOperation[] {
   const registers: KvOperation[] = [];
   const written = new Set<string>();
   const ranges: { readonly key: ByteString; readonly range_end?: ByteString }[] = [];
-  /** A key with a lease is written when the lease ends, too. */
+  /**
+   * Collects the keys that a request writes. This includes keys with a lease, because expiry writes them too.
+   */
   const addWrites = (request: EtcdRequest): void => {
     if (request.kind === 'put') written.add(toText(request.put.key));
     else if (request.kind === 'delete_range') ranges.push(request.delete_range);
@@ -729,7 +759,7 @@ export function registersOf({ calls }: CallHistory): KvOperation[] {
   });
 }
 
-/** To a text method a key that is absent has mod revision 0. */
+/** For a string method, an absent key has mod revision 0. */
 function withAbsentKey(register: KvOperation): KvOperation {
   const { outcome } = register;
   if (outcome.status !== 'ok' || outcome.output.kind !== 'get' || outcome.output.value !== null)

@@ -1,6 +1,7 @@
 /**
- * A client of a run: the core's client on the world's clock and network, the script that drives it, and what people ask of it by hand beside the
- * script. All that it asks and hears is written down (`call_history.ts`).
+ * A simulated client: the client library from core/ on the world's clock and network, driven by a workload
+ * script. The nemesis or the user can also inject calls. All requests and responses are recorded (see
+ * call_history.ts).
  */
 import type { LeaseKeepAliveResponse } from '../../../core/api/lease.ts';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
@@ -15,7 +16,7 @@ import {
   etcdClient,
   type KeeperId,
   type Outcome,
-  type WatchAnswer,
+  type WatchUpdate,
   type WatchId,
 } from '../../../core/client/api.ts';
 import type { CallId, ClientPorts, WaitId } from '../../../core/client/calls.ts';
@@ -47,23 +48,23 @@ import {
   type CallHistory,
   CallRecorder,
   type RecordedWatch,
-  type TextAnswer,
-  textAnswer,
+  type TextResult,
+  toTextResult,
   textRequests,
 } from './call_history.ts';
-import { worldToken } from './process.ts';
+import { simulatorToken } from './process.ts';
 import type { CallResult, WorkloadClient } from './scenario.ts';
 import type { StreamEnvelope } from './streams.ts';
 import type { ResponseEnvelope, Transport } from './transport.ts';
 import { Ev, type World } from './world.ts';
 
-/** A script that asks so often for what is there at once does nothing else. */
-const immediateAnswersMax = 100_000;
+/** A script that makes this many calls without ever waiting is in an endless loop. */
+const immediateResultsMax = 100_000;
 
-/** Long enough for every bound of a member, short enough for a checker. */
+/** Large enough to exceed a member's limits, and small enough for the checkers. */
 const hostileSizeMax = 300;
 
-/** By these an administrator may stop a cluster, or shut everybody out. */
+/** The requests with which an administrator can stop a cluster or lock out all clients. */
 const adminKinds: ReadonlySet<string> = new Set([
   'member_add',
   'member_remove',
@@ -74,27 +75,27 @@ const adminKinds: ReadonlySet<string> = new Set([
   'auth_enable',
 ]);
 
-/** Who waits for no answer of the v2 API. */
-const nobody = 0;
+/** The call number of a v2 request whose response is ignored. */
+const ignoredCall = 0;
 
 interface ClientProcess {
   readonly client: Client;
   readonly recorder: CallRecorder;
-  readonly byHand: CallsByHand;
+  readonly injectedCalls: InjectedCalls;
 }
 
 export class ClientActor implements ClientPorts {
   readonly clock: ClientPorts['clock'] = this;
   readonly random: Random;
   readonly workloadClient: WorkloadClient;
-  /** From 1. */
+  /** The client's number, from 1. */
   readonly number: number;
   readonly endpoint: number;
-  /** The script has come to its end. */
+  /** Whether the script has ended. */
   finished = false;
-  /** The script has waited for something other than time. */
-  hasAsked = false;
-  /** The load has ended: the script is to come to its own end. */
+  /** Whether the script has waited for anything other than a sleep. */
+  hasRequested = false;
+  /** Whether the workload phase is over, so that the script should finish. */
   over = false;
 
   private readonly world: World;
@@ -102,45 +103,50 @@ export class ClientActor implements ClientPorts {
   private readonly history: CallHistory;
   private readonly options: ClientOptions;
   private process: ClientProcess;
-  /** Counts its processes: a timer of an earlier one is void. */
-  private life = 0;
-  /** Its process is gone, and none has come in its place. */
+  /** The generation of the client's process. Timers of earlier generations are ignored. */
+  private generation = 0;
+  /** Whether the process has died and has not been restarted. */
   isGone = false;
-  /** The first call that is this process' own; answers to earlier ones reach nobody. */
+  /** The first operation id of the current process. Responses to earlier operations are dropped. */
   private firstOperation = 0;
   private runner: ScriptRunner | null = null;
-  /** Number of the script's present wait: a wake-up for an earlier one, or for a script that was stopped, is void. */
+  /** The number of the script's current wait. Wake-ups for earlier waits are ignored. */
   private wait = 0;
-  /** What the client is to resume the script for; 0: nothing. */
+  /** The client library's id for what the script is waiting on, or 0. */
   private waiting: WaitId = 0;
-  /** The last that its script asked of the client, and when. */
-  private asked: Wait | null = null;
-  private askedNs = 0;
-  /** How often it reads an answer of its streams; 0: it reads at once. */
+  /** The script's last request to the client library, and its time. */
+  private lastWait: Wait | null = null;
+  private requestedNs = 0;
+  /** The interval at which the client reads one frame from its watch streams. 0 means immediately. */
   takeEveryMs = 0;
-  /** Counts changes of that. */
+  /** Incremented when `takeEveryMs` changes, to invalidate scheduled reads. */
   private pace = 0;
-  /** What has come on its streams and was not read. */
+  /** The frames that have arrived on its streams but have not been read. */
   private readonly unread: StreamEnvelope[] = [];
-  /** It reads nothing that comes back. */
+  /** Whether the client ignores all responses. */
   isDeaf = false;
-  /** Calls and streams on which it asked for what nobody sane would. It reads what comes, and takes no notice. */
+  /** The calls and streams that carry hostile requests. Their responses are read and discarded. */
   private readonly hostileCalls = new Set<WaitId>();
   private readonly hostileStreams = new Set<StreamId>();
-  /** The last leases that it asked for there. */
+  /** The most recent lease ids that hostile requests tried to grant. */
   private leases: readonly bigint[] = [1n];
-  /** The stream of its process, and the watches that it has asked for there and was not refused; none when it knows that the stream has ended. */
-  private stream = { id: -1, watches: new Set<WatchId>(), unanswered: [] as WatchId[] };
-  /** The newest revision that it heard of. */
+  /**
+   * The current watch stream, with the watches that were requested on it and not rejected. `watches` is
+   * cleared when the client learns that the stream has ended.
+   */
+  private stream = { id: -1, watches: new Set<WatchId>(), pendingCreates: [] as WatchId[] };
+  /** The highest revision that the client has seen. */
   private revision = 1;
-  /** When each renewal was asked for, and until when leases surely last by what was answered. */
+  /** When each pending renewal was sent, and until when the responses guarantee each lease. */
   private readonly renewals = new Map<RequestId, number>();
-  private readonly surelyNs = new Map<bigint, number>();
-  /** By lease whose last renewal is answered: when that was, and when the next is due. */
-  private readonly nextRenewals = new Map<bigint, { readonly answeredNs: number; readonly dueNs: number }>();
-  /** Of its script's gets, puts, deletes and swaps. */
+  private readonly guaranteedUntilNs = new Map<bigint, number>();
+  /**
+   * For each lease with no renewal pending: when the last response arrived, and when the next renewal is due.
+   */
+  private readonly nextRenewals = new Map<bigint, { readonly respondedNs: number; readonly dueNs: number }>();
+  /** The call options of the script's `get`, `put`, `delete` and `compareAndSwap`. */
   textOptions: CallOptions = {};
-  /** The script waits for a text call, and takes its answer as one. */
+  /** Whether the script is waiting for a string method, whose response must be converted. */
   private waitsForText = false;
 
   constructor(
@@ -171,14 +177,14 @@ export class ClientActor implements ClientPorts {
     );
   }
 
-  /** `process`: its number in the history. */
+  /** `process` is the logical process number in the history. */
   private newProcess(process: number): ClientProcess {
     const recorder = new CallRecorder(this.world, this.history, this.number, process);
     const client = new Client(this, this.options, recorder);
-    return { client, recorder, byHand: new CallsByHand(client, recorder) };
+    return { client, recorder, injectedCalls: new InjectedCalls(client, recorder) };
   }
 
-  /** A call is under way. */
+  /** Whether a call is pending. */
   get busy(): boolean {
     return this.process.recorder.openCalls > 0;
   }
@@ -191,9 +197,9 @@ export class ClientActor implements ClientPorts {
     return this.stream.id;
   }
 
-  /** One of these that it has not asked for on its stream, or for which it has none. */
-  get unaskedWatch(): RecordedWatch | undefined {
-    return this.isGone ? undefined : this.process.recorder.watchBeside(this.stream.watches);
+  /** An open watch that has not been requested on the current stream, if there is one. */
+  get unresumedWatch(): RecordedWatch | undefined {
+    return this.isGone ? undefined : this.process.recorder.findWatchExcept(this.stream.watches);
   }
 
   // --- the script
@@ -202,28 +208,28 @@ export class ClientActor implements ClientPorts {
     this.finished = false;
     this.waiting = 0;
     this.runner = new ScriptRunner(script);
-    this.goOn(this.runner.resume(this.nowNs(), undefined));
+    this.runScript(this.runner.resume(this.nowNs(), undefined));
   }
 
-  /** No further step of the script; a call under way still gets its answer, and its watches go on hearing. */
+  /** Stops the script. Pending calls still get their responses, and open watches keep receiving events. */
   stop(): void {
     this.runner = null;
     this.waiting = 0;
-    this.process.byHand.stop();
+    this.process.injectedCalls.stop();
     this.process.client.stopKeepers();
   }
 
   wake(wait: number): void {
-    if (this.runner !== null && wait === this.wait) this.goOn(this.runner.wake(this.nowNs()));
+    if (this.runner !== null && wait === this.wait) this.runScript(this.runner.wake(this.nowNs()));
   }
 
-  /** Does what the script asks for, until it has to wait. */
-  private goOn(first: Wait | null): void {
+  /** Runs the script until it has to wait. */
+  private runScript(first: Wait | null): void {
     let wait = first;
-    for (let answered = 0; wait !== null; answered++) {
-      assert(answered < immediateAnswersMax, 'a script must wait for something now and then');
+    for (let steps = 0; wait !== null; steps++) {
+      assert(steps < immediateResultsMax, 'a script made too many calls without waiting: is it in an endless loop?');
       this.wait++;
-      this.hasAsked ||= !isSleep(wait);
+      this.hasRequested ||= !isSleep(wait);
       if (isSleep(wait) || isUntil(wait)) {
         const dueNs = this.nowNs() + wakeDelayNs(wait);
         this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
@@ -231,8 +237,8 @@ export class ClientActor implements ClientPorts {
       }
       if (wait.kind === 'signOut') this.process.recorder.user = null;
       this.waitsForText = wait.kind === 'call';
-      this.asked = wait;
-      this.askedNs = this.nowNs();
+      this.lastWait = wait;
+      this.requestedNs = this.nowNs();
       const begun = this.process.client.begin(
         wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as Effect),
       );
@@ -240,23 +246,23 @@ export class ClientActor implements ClientPorts {
         this.waiting = begun.wait;
         return;
       }
-      wait = (this.runner as ScriptRunner).resume(this.nowNs(), this.handed(begun.answer));
+      wait = (this.runner as ScriptRunner).resume(this.nowNs(), this.deliverResult(begun.result));
     }
     this.finished = true;
   }
 
-  private handed(answer: unknown): unknown {
-    const asked = this.asked as Effect;
-    if (asked.kind === 'watchNext')
-      this.process.recorder.onWatchRead(asked.watch, answer as WatchAnswer | null);
-    return answer;
+  private deliverResult(result: unknown): unknown {
+    const lastWait = this.lastWait as Effect;
+    if (lastWait.kind === 'watchNext')
+      this.process.recorder.onWatchRead(lastWait.watch, result as WatchUpdate | null);
+    return result;
   }
 
-  /** Its script waits for longer than it has said that it would. */
+  /** Whether the script has waited longer than the timeout that it specified. */
   get isOverdue(): boolean {
     if (this.runner === null || this.waiting === 0) return false;
-    const { timeoutNs = Infinity } = this.asked as { readonly timeoutNs?: number };
-    return this.nowNs() > this.askedNs + Math.max(0, timeoutNs);
+    const { timeoutNs = Infinity } = this.lastWait as { readonly timeoutNs?: number };
+    return this.nowNs() > this.requestedNs + Math.max(0, timeoutNs);
   }
 
   private textRequest(request: ClientRequest): Effect {
@@ -264,40 +270,40 @@ export class ClientActor implements ClientPorts {
     return { kind: 'request', request, options: this.textOptions };
   }
 
-  resume(wait: WaitId, answer: unknown): void {
+  resume(wait: WaitId, result: unknown): void {
     if (this.runner === null || wait !== this.waiting) {
-      if (this.hostileCalls.delete(wait)) this.countHostile(answer as Outcome);
-      else this.process.byHand.answered(wait, answer as Outcome);
+      if (this.hostileCalls.delete(wait)) this.countHostile(result as Outcome);
+      else this.process.injectedCalls.onOutcome(wait, result as Outcome);
       return;
     }
     this.waiting = 0;
-    const given = this.waitsForText ? resultOf(answer as Outcome) : this.handed(answer);
-    this.goOn(this.runner.resume(this.nowNs(), given));
+    const given = this.waitsForText ? resultOf(result as Outcome) : this.deliverResult(result);
+    this.runScript(this.runner.resume(this.nowNs(), given));
   }
 
-  // --- what people ask for by hand
+  // --- injected calls
 
-  /** Whether it makes sense to ask for it now. */
+  /** Whether the call can be injected now. */
   permits(call: ClientCall): boolean {
-    return !this.isGone && this.process.byHand.permits(call);
+    return !this.isGone && this.process.injectedCalls.permits(call);
   }
 
-  /** Does what an intervention asks for, beside whatever the script does. `cause` is the intervention's trace row. */
-  ask(call: ClientCall, cause: number): void {
-    this.process.byHand.ask(call, cause);
+  /** Makes an injected call, concurrently with the script. `cause` is the fault's trace event. */
+  injectCall(call: ClientCall, cause: number): void {
+    this.process.injectedCalls.injectCall(call, cause);
   }
 
-  // --- bad manners
+  // --- misbehaving clients
 
   setDeaf(deaf: boolean): void {
     this.isDeaf = deaf;
     if (this.takeEveryMs === 0) this.takeAll();
   }
 
-  /** Nothing more comes from it. Members learn of that as they do of a machine that lost its power. */
+  /** Kills the client's process. Members notice only by timeout, as after a power loss. */
   vanish(): void {
     this.isGone = true;
-    this.life++;
+    this.generation++;
     this.firstOperation = Infinity;
     this.runner = null;
     this.finished = true;
@@ -316,7 +322,7 @@ export class ClientActor implements ClientPorts {
     for (let number = first; number < first + count; number++) this.sendOneHostile(number, asAdmin, cause);
   }
 
-  /** Watches and the v2 API have ways of their own to a member. */
+  /** Sends one hostile request. Watch and v2 requests take their own paths to a member. */
   private sendOneHostile(number: number, asAdmin: boolean, cause: number): void {
     const { revision, world } = this;
     const random = new RandomStream(`hostile/${number}`);
@@ -336,9 +342,9 @@ export class ClientActor implements ClientPorts {
       this.hostileStreams.add(stream);
       for (let i = random.between(1, 4); i > 0; i--)
         this.sendStream(stream, anyWatchRequest(random, options));
-    } else if (way === 1) world.v2.sender(member, nobody, anyV2Request(random, options));
+    } else if (way === 1) world.v2.sender(member, ignoredCall, anyV2Request(random, options));
     else {
-      this.process.recorder.byHand = { cause };
+      this.process.recorder.injected = { cause };
       const request = this.withNewLease(anyClientRequest(random, options), BigInt(number));
       const begun = this.process.client.begin({ kind: 'request', request, options: {} });
       if (!begun.done) this.hostileCalls.add(begun.wait);
@@ -351,7 +357,7 @@ export class ClientActor implements ClientPorts {
     else if (status === 'fail') facts.hostileRefused++;
   }
 
-  /** A lease that ended is not granted again: the check of the store takes an id for one lease. */
+  /** Gives a lease grant a fresh id, because the store checker assumes that lease ids are never reused. */
   private withNewLease(request: ClientRequest, id: bigint): ClientRequest {
     if (request.kind !== 'lease_grant') return request;
     const ID = request.lease_grant.TTL % 2 === 0 ? id : -id;
@@ -367,7 +373,7 @@ export class ClientActor implements ClientPorts {
 
   armTimer(token: Token, delayNs: number): void {
     const dueNs = this.nowNs() + delayNs;
-    this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.life, null);
+    this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
   }
 
   send(
@@ -377,7 +383,7 @@ export class ClientActor implements ClientPorts {
     token: ByteString | undefined,
     call: CallId,
   ): void {
-    const { operation, invokeEvent } = this.process.recorder.placeOf(call);
+    const { operation, invokeEvent } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
     this.process.recorder.onSent(call, attempt);
     if (request.kind === 'lease_keep_alive') {
@@ -388,9 +394,11 @@ export class ClientActor implements ClientPorts {
     this.transport.sendRequest(invokeEvent, to, { client, call: attempt, operation, request, token: signed });
   }
 
-  /** Nobody knows the passwords of a directory that came from outside: there clients may do what its root may. */
+  /**
+   * The passwords of an imported data directory are unknown, so clients get a token with root's permissions.
+   */
   private get ownToken(): ByteString | undefined {
-    return this.world.options.imported === undefined ? undefined : worldToken;
+    return this.world.options.imported === undefined ? undefined : simulatorToken;
   }
 
   openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId {
@@ -399,11 +407,11 @@ export class ClientActor implements ClientPorts {
 
   sendStream(stream: StreamId, request: WatchRequest): void {
     if (request.kind === 'create' && !this.hostileStreams.has(stream)) {
-      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set(), unanswered: [] };
+      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set(), pendingCreates: [] };
       const { watch_id: id = 0 } = request.create;
       this.stream.watches.add(id);
-      this.stream.unanswered.push(id);
-      this.process.recorder.onWatchAsked(id);
+      this.stream.pendingCreates.push(id);
+      this.process.recorder.onWatchRequested(id);
     }
     this.transport.watches.toMember(stream, { kind: 'request', request });
   }
@@ -421,21 +429,23 @@ export class ClientActor implements ClientPorts {
     if (this.stream.id === stream) this.stream.watches.clear();
   }
 
-  timer(token: Token, life: number): void {
-    if (life !== this.life) return;
+  timer(token: Token, generation: number): void {
+    if (generation !== this.generation) return;
     const { client, recorder } = this.process;
     client.onTimer(token);
     recorder.onTimer((keeper) => client.keeperState(keeper));
   }
 
-  /** Something came on a watch stream; a client that reads slowly leaves it there. */
+  /** Handles a frame on a watch stream. A slow client queues it. */
   frame(envelope: StreamEnvelope): void {
     if (this.isGone) return;
     if (this.takeEveryMs === 0 && !this.isDeaf) this.take(envelope);
     else this.unread.push(envelope);
   }
 
-  /** From now on it reads what comes on its streams only every so often, in order; 0: at once, beginning with what is there. */
+  /**
+   * Makes the client read one stream frame every `ms`. 0 means immediately, starting with the queued frames.
+   */
   takeEvery(ms: number): void {
     this.takeEveryMs = ms;
     this.pace++;
@@ -447,7 +457,7 @@ export class ClientActor implements ClientPorts {
     if (!this.isDeaf) for (const envelope of this.unread.splice(0)) this.take(envelope);
   }
 
-  /** Its time to read has come, unless it reads at another pace by now. */
+  /** Reads one queued frame, unless the interval has changed since this read was scheduled. */
   takeOne(pace: number): void {
     if (pace !== this.pace) return;
     const envelope = this.isDeaf ? undefined : this.unread.shift();
@@ -463,8 +473,8 @@ export class ClientActor implements ClientPorts {
   private take({ stream, frame }: StreamEnvelope): void {
     if (frame.kind === 'closed') this.ended(stream);
     if (frame.kind === 'response' && frame.response.created && stream === this.stream.id) {
-      // Creations are answered in their order; a refusal names no watch.
-      const watch = this.stream.unanswered.shift();
+      // Create responses arrive in request order, and a rejection does not name its watch.
+      const watch = this.stream.pendingCreates.shift();
       if (frame.response.canceled && watch !== undefined) this.stream.watches.delete(watch);
     }
     if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
@@ -476,41 +486,44 @@ export class ClientActor implements ClientPorts {
     if (this.isDeaf || operation < this.firstOperation) return;
     if (response !== null && response.kind !== 'error')
       this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
-    this.process.recorder.onAnswer(call, response);
+    this.process.recorder.onResponse(call, response);
     if (response === null) this.process.client.onRefused(call);
     else this.process.client.onResponse(call, response);
     if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
   }
 
-  /** What a client believes of its lease must follow from what it asked, and when. */
+  /** Checks that the client's lease deadline is justified by the renewals that it sent, and their times. */
   private renewed(attempt: RequestId, { ID, TTL }: LeaseKeepAliveResponse): void {
-    const askedNs = this.renewals.get(attempt) ?? -Infinity;
+    const requestedNs = this.renewals.get(attempt) ?? -Infinity;
     this.renewals.delete(attempt);
-    const surelyNs = Math.max(this.surelyNs.get(ID) ?? -Infinity, askedNs + TTL * nsPerSecond);
-    this.surelyNs.set(ID, surelyNs);
-    const { conduct } = this.world.invariants;
+    const guaranteedUntilNs = Math.max(this.guaranteedUntilNs.get(ID) ?? -Infinity, requestedNs + TTL * nsPerSecond);
+    this.guaranteedUntilNs.set(ID, guaranteedUntilNs);
+    const { ordering } = this.world.invariants;
     const { client, recorder } = this.process;
-    recorder.onHeard((keeper) => client.keeperState(keeper));
+    recorder.onResponseHandled((keeper) => client.keeperState(keeper));
     const untilNs = client.keptUntilNs(ID);
-    conduct.onClaim(this.endpoint, ID, untilNs, surelyNs);
-    // Then it was its keeper's question, and not one that had been given up.
-    if (TTL > 0 && untilNs === askedNs + TTL * nsPerSecond)
-      this.nextRenewals.set(ID, { answeredNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
+    ordering.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
+    // The keeper used this response, so it was not for an abandoned attempt.
+    if (TTL > 0 && untilNs === requestedNs + TTL * nsPerSecond)
+      this.nextRenewals.set(ID, { respondedNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
   }
 
-  /** Leases that it keeps, and has not asked about again a third of their time after an answer since `fromNs`. */
+  /**
+   * Returns the kept leases whose renewal is overdue: a third of the TTL has passed since a response that
+   * arrived after `fromNs`.
+   */
   unrenewed(fromNs: number): bigint[] {
     const late: bigint[] = [];
-    for (const [lease, { answeredNs, dueNs }] of this.nextRenewals) {
+    for (const [lease, { respondedNs, dueNs }] of this.nextRenewals) {
       if (this.nowNs() <= dueNs) continue;
       if (this.isGone || this.process.client.keptUntilNs(lease) < this.nowNs())
         this.nextRenewals.delete(lease);
-      else if (answeredNs >= fromNs) late.push(lease);
+      else if (respondedNs >= fromNs) late.push(lease);
     }
     return late;
   }
 
-  // --- what the script is given
+  // --- the workload's API
 
   private scriptClient(number: number, random: RandomStream, etcd: EtcdClient): WorkloadClient {
     function* call<Value>(wanted: ClientRequest): Script<CallResult<Value>> {
@@ -527,7 +540,7 @@ export class ClientActor implements ClientPorts {
       },
       v2: (member, request) => this.world.v2.call(number, member, request),
       v2Watch: (member, request) => this.world.v2Watches.begin(number, member, request),
-      note: (topic, data) => this.world.shared.noteOf(number, topic, data),
+      note: (topic, data) => this.world.shared.addClientNote(number, topic, data),
       sleep,
       get: (key) => call<string | null>(textRequests.get(key)),
       put: (key, value) => call<null>(textRequests.put(key, value)),
@@ -538,19 +551,19 @@ export class ClientActor implements ClientPorts {
   }
 }
 
-function resultOf(outcome: Outcome): CallResult<TextAnswer['value']> {
+function resultOf(outcome: Outcome): CallResult<TextResult['value']> {
   if (outcome.status !== 'ok') return { status: outcome.status, message: outcome.message };
-  const { value, revision } = textAnswer(outcome.response);
+  const { value, revision } = toTextResult(outcome.response);
   return { status: 'ok', value, revision };
 }
 
 type Request = Exclude<ClientCall, { readonly kind: 'watch' | 'stopKeeping' }>;
 
-/** What interventions ask of one client beside its script: nobody waits for the answers but those who look. */
-class CallsByHand {
+/** Makes the calls that are injected into one client. No script waits for their responses. */
+class InjectedCalls {
   private readonly client: Client;
   private readonly recorder: CallRecorder;
-  /** Leases that are to be kept as soon as they are granted. */
+  /** The leases to keep alive once their grant succeeds. */
   private readonly toKeep = new Map<WaitId, number>();
   private readonly kept = new Map<number, KeeperId>();
 
@@ -559,18 +572,18 @@ class CallsByHand {
     this.recorder = recorder;
   }
 
-  /** Whether it makes sense now. */
+  /** Whether the call can be made now. */
   permits(call: ClientCall): boolean {
     return call.kind !== 'stopKeeping' || this.kept.has(call.lease);
   }
 
-  /** `cause` is the trace row that asks. */
-  ask(call: ClientCall, cause: number): void {
+  /** `cause` is the trace event that requested the call. */
+  injectCall(call: ClientCall, cause: number): void {
     if (call.kind === 'stopKeeping') {
       this.stopKeeping(call.lease);
       return;
     }
-    this.recorder.byHand = { cause };
+    this.recorder.injected = { cause };
     if (call.kind === 'watch') this.watch(call);
     else {
       this.recorder.isText = isText(call);
@@ -592,24 +605,27 @@ class CallsByHand {
     if (keeper !== undefined) this.client.begin({ kind: 'keeperStop', keeper });
   }
 
-  /** The answer to something that no script waits for. */
-  answered(wait: WaitId, outcome: Outcome): void {
+  /** Handles the outcome of an injected call. */
+  onOutcome(wait: WaitId, outcome: Outcome): void {
     const lease = this.toKeep.get(wait);
     this.toKeep.delete(wait);
     if (lease === undefined || outcome.status !== 'ok' || outcome.response.kind !== 'lease_grant') return;
     const { ID, TTL } = outcome.response.lease_grant;
     const begun = this.client.begin({ kind: 'keep', lease: ID, ttlSeconds: TTL });
-    if (begun.done) this.kept.set(lease, begun.answer as KeeperId);
+    if (begun.done) this.kept.set(lease, begun.result as KeeperId);
   }
 
-  /** What is granted from now on is not kept. */
+  /** Forgets the kept leases. Leases that are granted later are not kept alive. */
   stop(): void {
     this.toKeep.clear();
     this.kept.clear();
   }
 }
 
-/** Linearizable calls on one key have the form that workloads have, so that they are judged and drawn as theirs. */
+/**
+ * Whether the call is a linearizable single-key call. These are recorded like a workload's string methods, so
+ * that they are checked and drawn the same way.
+ */
 function isText(call: Request): boolean {
   if (call.kind === 'get') return call.serializable !== true;
   return call.kind === 'delete' || (call.kind === 'put' && call.lease === undefined);
@@ -644,7 +660,10 @@ function optionsOf({ via }: Request): CallOptions {
 
 type KeyCalls = Pick<WorkloadClient, 'etcd' | 'get' | 'put' | 'delete' | 'compareAndSwap'>;
 
-/** The same client with keys of its own: its script knows nothing of the prefix, the history and the trace do. */
+/**
+ * Returns a view of the client that prefixes all keys. The script does not see the prefix, but the history
+ * and the trace do.
+ */
 export function withPrefix(client: WorkloadClient, prefix: string): WorkloadClient {
   const calls: KeyCalls = {
     etcd: withNamespace(client.etcd, bytes(prefix)),
@@ -653,6 +672,6 @@ export function withPrefix(client: WorkloadClient, prefix: string): WorkloadClie
     delete: (key) => client.delete(prefix + key),
     compareAndSwap: (key, expected, value) => client.compareAndSwap(prefix + key, expected, value),
   };
-  // All else is seen through, not copied: it may change.
+  // Inherit the other properties instead of copying them, because they can change.
   return Object.assign(Object.create(client) as WorkloadClient, calls);
 }

@@ -5,7 +5,7 @@ import type { CallRules } from '../../world/script.ts';
 /** How many of a call's first arguments are keys and values. */
 const keysAndValues: Readonly<Record<string, number>> = { get: 1, delete: 1, put: 2, compareAndSwap: 1 };
 
-/** A client's own methods take text. Those of `client.etcd` take byte strings. */
+/** The client's own methods take strings. The methods of `client.etcd` take byte strings. */
 export const clientRules: CallRules = {
   nested: ['etcd'],
   checkArguments(call, args) {

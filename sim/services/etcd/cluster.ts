@@ -6,10 +6,10 @@ import type { VirtualDisk } from '../../world/disk/disk.ts';
 import { loadImage } from '../../world/disk/image.ts';
 import { CallHistory } from './call_history.ts';
 import { ClientActor } from './client_actor.ts';
-import { Interventions } from './interventions.ts';
+import { ClusterFaultContext } from './cluster_fault_context.ts';
 import { invariantGuarantees, type InvariantViolation, latentInvariants } from './invariants.ts';
 import { memberConfigs, MemberProcess } from './process.ts';
-import type { PeerAnswerEnvelope, PeerCallEnvelope, StreamEnvelope } from './streams.ts';
+import type { PeerResponseEnvelope, PeerCallEnvelope, StreamEnvelope } from './streams.ts';
 import {
   type DamagedFrame,
   type RequestEnvelope,
@@ -20,8 +20,8 @@ import {
 import { Ev, World, type WorldOptions } from './world.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
-/** An invariant's violation with the trace row that marks it. */
-export interface SeenViolation extends InvariantViolation {
+/** An invariant violation with the trace event that marks it. */
+export interface TracedViolation extends InvariantViolation {
   readonly atNs: number;
   readonly event: number;
 }
@@ -31,16 +31,16 @@ export class Cluster implements Endpoint {
   readonly world: World;
   readonly processes: readonly MemberProcess[];
   readonly clients: readonly ClientActor[];
-  readonly faultSchedule: Interventions;
+  readonly faultContext: ClusterFaultContext;
   readonly history: CallHistory;
-  readonly violations: SeenViolation[] = [];
-  /** What broke, but was not promised on disks as damaged as these were. */
-  readonly expected: SeenViolation[] = [];
+  readonly violations: TracedViolation[] = [];
+  /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
+  readonly expected: TracedViolation[] = [];
   private violationsSeen = 0;
-  /** Asked now and then whether all get on. */
-  duties: { readonly nextNs: number; look(nowNs: number): void } = {
+  /** The liveness checker, which is polled at `nextNs`. */
+  liveness: { readonly nextNs: number; check(nowNs: number): void } = {
     nextNs: Infinity,
-    look: () => undefined,
+    check: () => undefined,
   };
   private readonly transport: Transport;
 
@@ -62,17 +62,17 @@ export class Cluster implements Endpoint {
       { length: options.clients },
       (_, i) => new ClientActor(this.world, this.transport, i + 1, ids, this.history),
     );
-    this.faultSchedule = new Interventions(this.world, this.transport, this.processes, this.clients);
+    this.faultContext = new ClusterFaultContext(this.world, this.transport, this.processes, this.clients);
     const { invariants, v2, v2Watches } = this.world;
     v2.sender = (member, call, request) => this.processes[member - 1]?.v2Request(call, request) ?? false;
     v2Watches.opener = (member, request) => this.processes[member - 1]?.v2Watch(request) ?? null;
-    invariants.expects = (violation) => this.faultSchedule.copies.expects(violation);
-    this.world.onUnasked = (member, request) =>
-      this.history.addUnasked(`n${member}`, request, this.world.scheduler.nowNs);
-    invariants.logs.forgives = (member) => this.faultSchedule.copies.forgives(member);
+    invariants.expects = (violation) => this.faultContext.copies.expects(violation);
+    this.world.onInternalRequest = (member, request) =>
+      this.history.addInternalRequest(`n${member}`, request, this.world.scheduler.nowNs);
+    invariants.logs.forgives = (member) => this.faultContext.copies.forgives(member);
     for (const endpoint of [...ids, ...this.clients.map((client) => client.endpoint)])
       shared.routes[endpoint] = this;
-    shared.observe(() => this.look());
+    shared.observe(() => this.check());
   }
 
   // --- events
@@ -82,25 +82,25 @@ export class Cluster implements Endpoint {
     this.world.shared.run(untilNs, stop);
   }
 
-  private look(): void {
+  private check(): void {
     const { nowNs } = this.world.scheduler;
-    if (nowNs >= this.duties.nextNs) this.duties.look(nowNs);
+    if (nowNs >= this.liveness.nextNs) this.liveness.check(nowNs);
     const { violations, expected } = this.world.invariants;
-    if (violations.length + expected.length > this.violationsSeen) this.noteViolations();
+    if (violations.length + expected.length > this.violationsSeen) this.traceViolations();
   }
 
-  /** Gives new violations their place and time on the timeline. */
-  noteViolations(): void {
+  /** Adds new violations to the trace, with the current time. */
+  traceViolations(): void {
     const { invariants, trace } = this.world;
-    // The last row before was written by what broke it.
+    // The last trace event is the one that caused the violation.
     const cause = trace.length - 1;
     for (const violation of invariants.violations.slice(this.violations.length)) {
-      const event = this.world.shared.say('violation', invariantGuarantees[violation.invariant].id, cause);
+      const event = this.world.shared.addEvent('violation', invariantGuarantees[violation.invariant].id, cause);
       this.violations.push({ ...violation, atNs: trace.nowNs, event });
       if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }
     for (const violation of invariants.expected.slice(this.expected.length)) {
-      const event = this.world.shared.say('note', invariantGuarantees[violation.invariant].id, cause);
+      const event = this.world.shared.addEvent('note', invariantGuarantees[violation.invariant].id, cause);
       this.expected.push({ ...violation, atNs: trace.nowNs, event });
     }
     this.violationsSeen = invariants.violations.length + invariants.expected.length;
@@ -115,7 +115,7 @@ export class Cluster implements Endpoint {
       case Ev.machineTimer:
       case Ev.machineTask:
       case Ev.diskDone:
-      case Ev.diskAnswer:
+      case Ev.syncCallback:
         this.process(target).onEvent(kind, a, b, payload);
         return;
       case Ev.request:
@@ -140,10 +140,10 @@ export class Cluster implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      if (!this.faultSchedule.copies.postponesStart(target, b)) this.process(target).boot(b);
+      if (!this.faultContext.copies.postponesStart(target, b)) this.process(target).boot(b);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
-    else if (kind === Ev.peerCall) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
-    else if (kind === Ev.peerAnswer) this.deliverPeerAnswer(target, a, b, payload as PeerAnswerEnvelope);
+    else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
+    else if (kind === Ev.peerResponse) this.deliverPeerResponse(target, a, b, payload as PeerResponseEnvelope);
     else if (kind === Ev.stream) this.deliverFrame(target, payload as StreamEnvelope);
     else if (kind === Ev.corrupted) this.transport.corruption.arrive(target, a, b, payload as DamagedFrame);
     else if (kind === Ev.snapshotSent) this.process(target).snapshotSent(a, b, payload as boolean);
@@ -157,7 +157,7 @@ export class Cluster implements Endpoint {
     return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
   }
 
-  /** Who has a member's address now. */
+  /** Returns the process that currently receives messages for a member's address. */
   private at(address: number): MemberProcess {
     const process = this.process(address);
     const standIn = process.isUp ? 0 : this.world.standInOf(address);
@@ -187,19 +187,19 @@ export class Cluster implements Endpoint {
 
   private deliverPeerCall(to: number, sendEvent: number, envelope: PeerCallEnvelope): void {
     const process = this.process(to);
-    if (process.defer(Ev.peerCall, sendEvent, envelope.from, envelope)) return;
+    if (process.defer(Ev.peerRequest, sendEvent, envelope.from, envelope)) return;
     const id = this.transport.peers.arrive(to, envelope, process.isUp);
-    if (id !== null) process.peerCall(id, envelope.from, envelope.call, sendEvent);
+    if (id !== null) process.peerRequest(id, envelope.from, envelope.call, sendEvent);
   }
 
-  private deliverPeerAnswer(
+  private deliverPeerResponse(
     to: number,
     row: number,
     incarnation: number,
-    envelope: PeerAnswerEnvelope,
+    envelope: PeerResponseEnvelope,
   ): void {
     const process = this.process(to);
-    if (!process.defer(Ev.peerAnswer, row, incarnation, envelope)) process.peerAnswer(envelope, incarnation);
+    if (!process.defer(Ev.peerResponse, row, incarnation, envelope)) process.peerResponse(envelope, incarnation);
   }
 
   private deliverFrame(to: number, envelope: StreamEnvelope): void {
@@ -219,7 +219,7 @@ export class Cluster implements Endpoint {
     if (process.takesConnections) {
       process.request(envelope, row);
     } else {
-      // Nobody takes connections on the port: the machine refuses the connection, so the request certainly had no effect.
+      // The port is closed, so the connection is refused and the request certainly had no effect.
       const { call, operation, client } = envelope;
       this.transport.sendResponse(row, to, client, { call, operation, response: null });
     }
@@ -230,21 +230,21 @@ export class Cluster implements Endpoint {
     if (row >= 0) this.client(to).response(envelope);
   }
 
-  // --- what the end of a run asks
+  // --- checks at the end of a run
 
-  /** Every key the history knows, in byte order. */
+  /** Returns every key in the history, sorted. */
   keysUsed(): string[] {
     return this.history.keys();
   }
 
   /**
-   * Null if all members run and have applied the same entries with the same result, else how they differ. The members in `excused`
-   * need not run.
+   * Returns null if all members are running and have applied the same entries with the same result. Otherwise
+   * describes the difference. The members in `excused` may be down.
    */
   disagreement(excused: readonly number[] = []): StructuredMessage | null {
     const processes = this.members
       .map((member) => this.process(member))
-      // One that was added and never started owes nothing.
+      // Skip members that were added but never started.
       .filter(({ number, isUp, incarnation }) => isUp || (incarnation > 0 && !excused.includes(number)));
     const [first] = processes;
     const model = first?.member;
@@ -254,7 +254,7 @@ export class Cluster implements Endpoint {
       if (member.appliedIndex !== model.appliedIndex) {
         return msg(
           'convergence/applied-index-differs',
-          '{member} has applied {appliedIndex} entries, {other} {otherIndex}',
+          '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
           {
             member: `n${number}`,
             appliedIndex: member.appliedIndex,
@@ -264,11 +264,11 @@ export class Cluster implements Endpoint {
         );
       }
       if (member.commitIndex !== member.appliedIndex)
-        return msg('convergence/unapplied-entries', '{member} has not applied all that is committed', {
+        return msg('convergence/unapplied-entries', '{member} has not applied all committed entries', {
           member: `n${number}`,
         });
       if (member.stateDigest !== model.stateDigest)
-        return msg('convergence/state-differs', '{member} has another state than {other}', {
+        return msg('convergence/state-differs', 'the state of {member} differs from that of {other}', {
           member: `n${number}`,
           other: `n${first?.number}`,
         });
@@ -285,7 +285,7 @@ export class Cluster implements Endpoint {
   get members(): readonly number[] {
     const { members } = this.world.roster;
     const machines = this.processes.length;
-    // A client may add one at an address where no machine is.
+    // A client can add a member at an address that has no machine.
     return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
   }
 
@@ -314,7 +314,7 @@ export class Cluster implements Endpoint {
     return leader;
   }
 
-  believesToLead(member: number): boolean {
+  believesItLeads(member: number): boolean {
     return this.process(member).member?.role === 'leader';
   }
 

@@ -1,9 +1,10 @@
 /**
- * One raft node with a disk, as the search of everything uses it: core/raft as it is. What was written is on the disk once it is synced, and what
- * promises it leaves then; a crash loses the rest.
+ * One unmodified core/raft node with a disk, for the exhaustive search in raft_search.ts. A write is durable
+ * once it is synced, and the messages that depend on it are sent only then. A crash loses unsynced writes.
  *
- * A node can be copied, so that one state is the start of many; and there are two texts of it. `wholeText` has all on which it rests what the
- * node does next: nodes with the same one are the same. `nodeText` is shorter, and has the members under other numbers.
+ * A node can be cloned, so that the search can branch. It has two serializations. `wholeText` covers
+ * everything that determines the node's behaviour, so nodes with equal text are interchangeable. `nodeText`
+ * is shorter and can renumber the members.
  */
 import { compareStrings, fromBytes } from '../../../core/base/bytes.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
@@ -15,19 +16,19 @@ import type { Message } from '../../../core/raft/message.ts';
 import { RawNode } from '../../../core/raft/node.ts';
 import type { Ready } from '../../../core/raft/ready.ts';
 
-/** The log begins behind this entry, which every member has. */
+/** The index of the initial snapshot, which every member has. The log begins after it. */
 export const firstIndex = 1;
 
 const silent: Log = { enabled: () => false, line: () => undefined };
-/** Nobody's clock ticks here: elections begin when the search says so. */
+/** No clock ticks here, so randomness is unused: the search triggers elections itself. */
 const fixed: Random = { below: () => 0 };
 
 export class ExploredNode {
   readonly id: NodeId;
   raw: RawNode;
-  /** What a crash leaves. */
+  /** The durable state, which survives a crash. */
   platter: { hardState: HardState; entries: readonly Entry[] };
-  /** Written, not synced; null if there is nothing. */
+  /** The write that is waiting for its sync, or null. */
   writing: Pick<Ready, 'hardState' | 'entries' | 'messagesAfterAppend'> | null = null;
   private storage: MemoryStorage;
   private readonly voters: readonly NodeId[];
@@ -59,7 +60,7 @@ export class ExploredNode {
       appliedIndex: firstIndex,
       electionTicks: 10,
       heartbeatTicks: 1,
-      // One entry in a message, so that logs can match in part.
+      // One entry per message, so that logs can be partly replicated.
       messageBytesMax: 0,
       random: fixed,
       log: silent,
@@ -68,13 +69,13 @@ export class ExploredNode {
     return [storage, raw];
   }
 
-  /** Everything on which it rests what the node does next. */
+  /** Serializes everything that determines the node's behaviour. */
   wholeText(): string {
     const { id, raw, platter, writing } = this;
     return wholeText([id, raw, platter, writing]);
   }
 
-  /** Takes what the node wants done, as far as it may be done now. Returns what it sends. */
+  /** Processes the node's Ready batches until one needs a sync. Returns the messages to send. */
   work(): Message[] {
     const sent: Message[] = [];
     while (this.writing === null && this.raw.hasReady()) {
@@ -87,7 +88,7 @@ export class ExploredNode {
         sent.push(...ready.messagesAfterAppend);
         this.raw.advance();
       } else if (this.bugs.has('respond-before-fsync')) {
-        // What the planted bug does in a member: everybody hears of it first, the disk later.
+        // The injected bug: messages are sent before the write is synced.
         sent.push(...ready.messagesAfterAppend);
         this.raw.advance();
         this.writing = { hardState: ready.hardState, entries: ready.entries, messagesAfterAppend: [] };
@@ -96,7 +97,7 @@ export class ExploredNode {
     return sent;
   }
 
-  /** The disk has it. Returns what may be sent now. */
+  /** Completes the pending sync. Returns the messages that can now be sent. */
   sync(): Message[] {
     const { writing } = this;
     if (writing === null) return [];
@@ -118,13 +119,13 @@ export class ExploredNode {
     };
   }
 
-  /** Power fails and comes back: what was not synced is lost. */
+  /** Simulates a power loss and a restart. Unsynced writes are lost. */
   crash(): void {
     this.writing = null;
     [this.storage, this.raw] = this.boot();
   }
 
-  /** Of the log as the node sees it now, what follows the first index. */
+  /** Returns the node's current log after `firstIndex`, including unstable entries. */
   log(): readonly Entry[] {
     const { unstable } = this.raw.raft.raftLog;
     const stable = this.storage.entries(firstIndex + 1, this.storage.lastIndex() + 1, Infinity);
@@ -135,9 +136,12 @@ export class ExploredNode {
   }
 }
 
-// --- as text
+// --- serialization
 
-/** Everything that state holds, as text: what may be equal has the same fields. Not the settings, which never change. */
+/**
+ * Serializes any state without field names, so only values of the same shape can be compared. `settings`
+ * fields are skipped, because they never change.
+ */
 export function wholeText(state: unknown): string {
   if (typeof state === 'function') return '';
   if (typeof state !== 'object' || state === null) return String(state);
@@ -150,11 +154,11 @@ export function wholeText(state: unknown): string {
   return `${text}}`;
 }
 
-/** New names of nodes: `names[id]`. */
-export type Names = readonly number[];
+/** A renumbering of the nodes: `names[id]` is the new id. */
+export type Renumbering = readonly number[];
 
-/** Timers are left out, for nobody's clock ticks. */
-export function nodeText(node: ExploredNode, names: Names): string {
+/** Serializes a node under a renumbering. Timers are omitted, because no clock ticks. */
+export function nodeText(node: ExploredNode, names: Renumbering): string {
   const { raft } = node.raw;
   const name = (id: NodeId): number => names[id] ?? 0;
   const byName = (entries: Iterable<readonly [NodeId, string]>): string =>
@@ -203,7 +207,7 @@ export function entryText({ term, data }: Entry): string {
   return `${term}${data.length === 0 ? '' : `=${fromBytes(data)}`}`;
 }
 
-export function messageText(message: Message, names: Names): string {
+export function messageText(message: Message, names: Renumbering): string {
   const { to, from, type, term, ...rest } = message;
   const parts = Object.entries(rest).map(([key, value]) =>
     key === 'entries' ? logText(value as readonly Entry[]) : `${key}${String(value)}`,
@@ -212,8 +216,8 @@ export function messageText(message: Message, names: Names): string {
 }
 
 /**
- * A deep copy of plain state: objects keep their prototypes, what is reached twice is copied once. Functions, byte arrays, what is frozen
- * and whatever has a `type` (messages, entries: they never change after they were made) are shared.
+ * Deep-copies plain state. Objects keep their prototypes, and shared references stay shared. Immutable values
+ * are not copied: functions, byte arrays, frozen objects and objects with a `type` (messages and entries).
  */
 export function cloneState<State>(state: State): State {
   return cloned(state, new Map()) as State;
@@ -238,7 +242,7 @@ function cloned(value: unknown, copies: Map<object, unknown>): unknown {
   return copy;
 }
 
-/** Plain objects are spread: so the engine takes the copy for the same kind of object, and the core stays fast. */
+/** Plain objects are spread, so that the copy keeps its V8 hidden class and the raft code stays optimized. */
 function shallowCopy(value: object): object {
   if (Array.isArray(value)) return [...(value as unknown[])];
   const prototype = Object.getPrototypeOf(value) as object | null;

@@ -1,12 +1,15 @@
 import { FailpointCrash } from '../../../core/ports.ts';
 
-/** The places of one machine's process that are armed: each ends it once, whichever start of it gets there. */
+/**
+ * The armed failpoints of one machine. Each crashes the process once, and stays armed across restarts until
+ * then.
+ */
 export class ArmedFailpoints {
-  /** The sites that have ended the process, in order. */
+  /** The failpoints that have fired, in order. */
   readonly fired: string[] = [];
   private armed: { readonly site: string; skip: number }[] = [];
 
-  /** The process ends at its (skip + 1)-th pass from now on. */
+  /** Arms a failpoint to fire after `skip` more passes. */
   arm(site: string, skip: number): void {
     this.armed.push({ site, skip });
   }
@@ -15,7 +18,7 @@ export class ArmedFailpoints {
     return this.armed.length > 0;
   }
 
-  /** Faults have ended. */
+  /** Disarms all failpoints. */
   disarm(): void {
     this.armed = [];
   }

@@ -1,7 +1,9 @@
 /**
- * What the clients of a run saw, judged: single keys by their values, and, if they used more of etcd than that, the whole store by its revisions,
- * watches and leases. It is promised as long as safety is: when safety was lost on the way, a history that does not hold is judged again by
- * what had happened until then.
+ * Checks the history that a run's clients observed. Single keys are checked for linearizability by value. If
+ * the workload used more of etcd, the whole store is also checked by revisions, watches and leases.
+ *
+ * The history is only guaranteed while Raft's safety is. If disk damage voided safety during the run and a
+ * check fails, the history up to that time is checked again.
  */
 import { checkEtcd } from './checkers/etcd_checks.ts';
 import type { EtcdHistory } from './checkers/history/etcd_history.ts';
@@ -13,33 +15,36 @@ import type { Cluster } from './cluster.ts';
 import { msg } from '../../base/message.ts';
 import type { CheckResult, Violation } from '../../trace/violation.ts';
 
-/** Steps a search may take, for the registers per key; beyond, the answer is "unknown", and the run has not passed. */
+/**
+ * The step limit of the linearizability search per key. Beyond it the result is "unknown", and the run does
+ * not pass.
+ */
 const searchStepsMax = 5_000_000;
 
-interface Found {
+interface CheckFindings {
   readonly checks: readonly CheckResult[];
   readonly violations: readonly Violation[];
 }
 
-export interface JudgedHistory extends Found {
+export interface HistoryCheckResult extends CheckFindings {
   readonly linearizations: LinearizabilityReport['linearizations'];
-  /** What broke, but was not promised any more. */
+  /** The violations that are expected, because safety was no longer guaranteed. */
   readonly expected: readonly Violation[];
 }
 
-/** `safetyLostNs`: -1 if it was not. */
-export function judgeHistory(cluster: Cluster, safetyLostNs: number): JudgedHistory {
+/** Checks the cluster's history. `safetyLostNs` is when disk damage voided safety, or -1. */
+export function checkClusterHistory(cluster: Cluster, safetyLostNs: number): HistoryCheckResult {
   const registers = registersOf(cluster.history);
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
   const { linearizations } = keys;
-  const byKeys = promised(keys, safetyLostNs, () =>
+  const byKeys = limitToGuaranteed(keys, safetyLostNs, () =>
     checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
   );
   if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
   const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
   const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
-  const ofStore = promised(judgeStore(history), safetyLostNs, () =>
-    judgeStore(historyUntil(history, safetyLostNs)),
+  const ofStore = limitToGuaranteed(checkWholeStore(history), safetyLostNs, () =>
+    checkWholeStore(historyUntil(history, safetyLostNs)),
   );
   return {
     checks: [...byKeys.checks, ...ofStore.checks],
@@ -49,25 +54,28 @@ export function judgeHistory(cluster: Cluster, safetyLostNs: number): JudgedHist
   };
 }
 
-/** Keys by themselves are judged by their values already. Where members began on foreign data, nobody knows the store's start. */
+/**
+ * Whether to check the whole store. Single keys are already checked by value, and with imported data the
+ * store's initial state is unknown.
+ */
 function isMoreThanKeys({ history, world }: Cluster): boolean {
   return history.isMoreThanKeys && world.options.imported === undefined;
 }
 
-function promised(
-  whole: Found,
+function limitToGuaranteed(
+  whole: CheckFindings,
   safetyLostNs: number,
-  again: () => Found,
-): Found & { readonly expected: readonly Violation[] } {
+  checkPrefix: () => CheckFindings,
+): CheckFindings & { readonly expected: readonly Violation[] } {
   if (safetyLostNs < 0 || whole.violations.length === 0) return { ...whole, expected: [] };
-  const before = again();
+  const before = checkPrefix();
   const checks = before.checks.map((check): CheckResult => {
     const broken = whole.checks.some(({ id, status }) => id === check.id && status === 'violated');
     if (check.status !== 'passed' || !broken) return check;
     return {
       ...check,
       status: 'not guaranteed',
-      detail: msg('check/held-while-guaranteed', 'held as long as it was promised: {detail}', {
+      detail: msg('check/held-while-guaranteed', 'held for as long as it was guaranteed: {detail}', {
         detail: check.detail ?? '',
       }),
     };
@@ -77,36 +85,40 @@ function promised(
 
 // --- the whole store
 
-/** Attempts to fill revisions that nobody said they made; a thousand take some 50 ms. */
+/**
+ * The limit on attempts to assign revisions that no response accounts for. A thousand attempts take about 50
+ * ms.
+ */
 const storeStepsMax = 60_000;
-/** So often the history is halved. */
+/** The maximum number of times that the history is halved. */
 const halvingsMax = 6;
 
 /**
- * Where hundreds of calls have no answer there may be too many orders to find one. Then what was seen in the first half of the time is judged, and so
- * on: what holds to the end holds at any time before.
+ * Checks the whole store. With hundreds of unknown outcomes the search may run out of steps. The first half
+ * of the history is then checked instead, and so on. This is sound because every prefix of a valid history is
+ * valid.
  */
-function judgeStore(history: EtcdHistory): Found {
+function checkWholeStore(history: EtcdHistory): CheckFindings {
   let endNs = Math.max(0, ...history.operations.slice(-1).map(({ callNs }) => callNs));
-  let judged = checkEtcd(history, { stepsMax: storeStepsMax });
+  let result = checkEtcd(history, { stepsMax: storeStepsMax });
   let isPartial = false;
-  for (let halvings = 0; judged.store === 'unknown' && halvings < halvingsMax; halvings++) {
+  for (let halvings = 0; result.store === 'unknown' && halvings < halvingsMax; halvings++) {
     endNs = Math.floor(endNs / 2);
     isPartial = true;
-    judged = checkEtcd(historyUntil(history, endNs), { stepsMax: storeStepsMax });
+    result = checkEtcd(historyUntil(history, endNs), { stepsMax: storeStepsMax });
   }
-  if (!isPartial) return judged;
-  const checks = judged.checks.map((check) => ({
+  if (!isPartial) return result;
+  const checks = result.checks.map((check) => ({
     ...check,
-    detail: msg('check/partial-history', '{detail}; only what was seen until {endNs}', {
+    detail: msg('check/partial-history', '{detail}; checked only up to {endNs}', {
       detail: check.detail ?? '',
       endNs,
     }),
   }));
-  return { checks, violations: judged.violations };
+  return { checks, violations: result.violations };
 }
 
-// --- what was known at some time: later answers had not come
+// --- history prefixes (a call that returns later has an unknown outcome)
 
 function historyUntil({ operations, watches, auth = [], ...more }: EtcdHistory, ns: number): EtcdHistory {
   return {

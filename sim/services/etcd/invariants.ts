@@ -1,44 +1,45 @@
 /**
- * Invariants after every event: Raft's, and what a client was promised. They see what members did through `Observation` calls, never a
- * member's inside, and each call costs O(1): what holds for all pairs of logs is kept as one table of "who else had this (index, term)".
+ * The safety invariants that are checked after every event: Raft's, and etcd's guarantees to clients. They
+ * see members only through calls from `Observation`. Each call costs O(1): log matching, for example, uses
+ * one table of the (index, term) pairs that any member has held.
  *
- * The first four are the safety properties of the Raft paper (Ongaro and Ousterhout 2014, figure 3); "append only" is part of log matching
- * here.
+ * The first four are the safety properties of the Raft paper (Ongaro and Ousterhout 2014, figure 3). Leader
+ * Append-Only is covered by log matching.
  *
  *     index     1  2  3
- *     n1        1  1  2      <- term of each entry
- *     n2        1  2  2         broken: log matching. Both hold entry 3 of term 2, but not the same before it
+ *     n1        1  1  2      <- the term of each entry
+ *     n2        1  2  2         violates log matching: entry 3 is equal, but entry 2 differs
  *
- * What quorums really did is in quorum_invariants.ts, with its guarantees. The report shows all in the order of `invariantGuarantees`.
+ * The other *_invariants.ts files add more. Reports list them all in the order of `invariantGuarantees`.
  */
 import type { WatchCreateRequest, WatchResponse } from '../../../core/api/watch.ts';
 import { assert } from '../../../core/base/assert.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../../core/limits.ts';
-import { answerGuarantees, Answers } from './response_invariants.ts';
+import { responseGuarantees, ResponseInvariants } from './response_invariants.ts';
 import { Audit, auditGuarantees } from './backend_invariants.ts';
-import { Conduct, conductGuarantees } from './ordering_invariants.ts';
+import { OrderingInvariants, orderingGuarantees } from './ordering_invariants.ts';
 import {
-  Ballots,
+  ElectionInvariants,
   DurableLogs,
   quorumGuarantees,
-  Standing,
-  standingGuarantees,
+  HealthInvariants,
+  healthGuarantees,
   type Voters,
 } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 
-/** What one member must keep in order by itself: see `Upkeep`. */
-const upkeepGuarantees = {
+/** The invariants of a single member's state: see `LocalInvariants`. */
+const localGuarantees = {
   consistentIndex: {
     id: 'etcd/consistent-index',
     guarantee:
-      'The index that a backend says it holds the effects of never goes back and is never ahead of what was applied (etcd: consistent_index).',
+      "A backend's consistent index never decreases and never exceeds the applied index (etcd: consistent_index).",
   },
   keptRevisions: {
     id: 'etcd/compaction-preserves-reads',
     guarantee:
-      'What readers and watchers from the compacted revision on are entitled to is the same before and after its removals (etcd: Compact).',
+      'A compaction does not change what reads and watches return at or after the compacted revision (etcd: Compact).',
   },
   equalHashes: {
     id: 'etcd/hash-kv',
@@ -47,7 +48,7 @@ const upkeepGuarantees = {
   },
   boundedQueues: {
     id: 'etcd/bounded-queues',
-    guarantee: 'No queue of a member grows beyond its limit, and nothing waits longer than its time.',
+    guarantee: 'No queue of a member exceeds its limit, and no request waits beyond its timeout.',
   },
 } as const satisfies Record<string, Property>;
 
@@ -71,7 +72,7 @@ export const invariantGuarantees = {
     guarantee:
       'No two members apply different entries at the same index, and equal entries give equal states (Raft paper, State Machine Safety).',
   },
-  durablePromise: {
+  durableState: {
     id: 'raft/durable-state',
     guarantee:
       'What a member acknowledged (entries, its vote, its term) is still on its disk after a restart (Raft thesis 3.8).',
@@ -79,32 +80,34 @@ export const invariantGuarantees = {
   ackedWrites: {
     id: 'etcd/acknowledged-writes',
     guarantee:
-      'A write that a client was told succeeded is in the log of every later leader (etcd API, Durability).',
+      'A write that was acknowledged to a client is in the log of every later leader (etcd API, Durability).',
   },
   ...quorumGuarantees,
-  ...upkeepGuarantees,
-  ...standingGuarantees,
-  ...conductGuarantees,
-  ...answerGuarantees,
+  ...localGuarantees,
+  ...healthGuarantees,
+  ...orderingGuarantees,
+  ...responseGuarantees,
   ...auditGuarantees,
   noPanic: {
     id: 'etcd/no-panic',
-    guarantee: 'No member ever finds itself in a state that its own assertions rule out (etcd: no panic).',
+    guarantee: 'No assertion fails in any member (etcd: no panic).',
   },
 } as const satisfies Record<string, Property>;
 
 export type InvariantName = keyof typeof invariantGuarantees;
 
-/** What these find is no loss by itself: it says why one came, or may come. */
-export const reasonInvariants: ReadonlySet<InvariantName> = new Set(
-  Object.keys({ ...conductGuarantees, ...answerGuarantees, ...auditGuarantees }) as InvariantName[],
+/**
+ * The invariants whose violation is not a loss in itself, but explains why a loss happened or could happen.
+ */
+export const causeInvariants: ReadonlySet<InvariantName> = new Set(
+  Object.keys({ ...orderingGuarantees, ...responseGuarantees, ...auditGuarantees }) as InvariantName[],
 );
 
-/** When one of these breaks nothing is lost yet: a run goes on to its end, so that it can be seen what comes of it. */
+/** The invariants whose violation does not end the run early, so that the run can show the consequences. */
 export const latentInvariants: ReadonlySet<InvariantName> = new Set([
   'quorumDurable',
   'boundedQueues',
-  ...reasonInvariants,
+  ...causeInvariants,
 ]);
 
 export interface InvariantViolation {
@@ -113,32 +116,34 @@ export interface InvariantViolation {
   readonly members: readonly number[];
 }
 
-/** What a LogReader says of an entry that was applied long ago and is in the member's snapshot now. */
+/** What a `LogReader` returns for an entry that was compacted into the member's snapshot. */
 export const inSnapshot = -2;
 
-/** Reads a member's log: the term of the entry at an index, -1 if the log does not hold it, or `inSnapshot`. */
+/**
+ * Reads a member's log: the term of the entry at an index, -1 if the log does not hold it, or `inSnapshot`.
+ */
 type LogReader = (index: number) => number;
 
 interface EntryFact {
   readonly term: number;
-  /** One of another term at the same index. */
+  /** An entry with the same index and a different term. */
   readonly rival: EntryFact | undefined;
   readonly previousTerm: number;
   readonly hash: number;
   readonly firstSeenOn: number;
 }
 
-interface Promises {
+interface AcknowledgedState {
   term: number;
   vote: number;
-  /** Highest log index acknowledged to a leader, and the entry's term. */
+  /** The highest log index acknowledged to a leader, and that entry's term. */
   index: number;
   indexTerm: number;
-  /** Highest index whose effects its backend was found to hold. */
+  /** The highest consistent index that the member's backend had at a start. */
   consistentIndex: number;
 }
 
-/** Of each invariant the first violations are told: once logs differ, every further entry differs. */
+/** How many violations of each invariant are kept. Later ones are usually consequences of the first. */
 const violationsKept = 3;
 
 function zeros(): Record<InvariantName, number> {
@@ -147,62 +152,65 @@ function zeros(): Record<InvariantName, number> {
 }
 
 export class Invariants {
-  /** The first of each kind, in the order they were found. */
+  /** The first few violations of each invariant, in the order in which they were found. */
   readonly violations: InvariantViolation[] = [];
-  /** How often each was found broken. */
+  /** How many times each invariant was violated. */
   readonly broken = zeros();
-  /** Whether nobody promised that this would not happen; the world knows what its disks did. */
+  /** Whether a violation is expected because of disk damage. The cluster sets this hook. */
   expects: (violation: InvariantViolation) => boolean = () => false;
-  /** What broke, but was to be expected: the first of each kind, and how often. */
+  /** The first few expected violations of each invariant. `brokenAsExpected` counts them all. */
   readonly expected: InvariantViolation[] = [];
   readonly brokenAsExpected = zeros();
-  /** How often each was looked at, for the report: a check that never looked has not passed. */
-  readonly looked = zeros();
-  /** The last entry that anybody knows to be committed. */
+  /**
+   * How many times each invariant was checked. The report shows this, because a check that never ran proves
+   * nothing.
+   */
+  readonly checkCounts = zeros();
+  /** The highest index that any member knows to be committed. */
   committedIndex = 0;
-  /** Who has found at a start another entry in the place of one that it had acknowledged. */
+  /** The members that, after a restart, had a different entry in place of one that they had acknowledged. */
   readonly hasOldTail = new Set<number>();
 
-  /** What the members' disks really hold of their logs. */
+  /** Which entries are actually durable on each member's disk. */
   readonly logs: DurableLogs;
-  readonly ballots: Ballots;
-  /** What a member must keep in order by itself. */
-  readonly upkeep: Upkeep;
-  /** Whether the members stand, and know who they are. */
-  readonly standing: Standing;
-  /** What must not happen too early. */
-  readonly conduct: Conduct;
-  /** What no history can judge. */
-  readonly answers: Answers;
-  /** What is held twice. */
+  readonly elections: ElectionInvariants;
+  /** Checks each member's queues, consistent index and hashes. */
+  readonly local: LocalInvariants;
+  /** Checks that members on healthy disks keep running and agree on the membership. */
+  readonly health: HealthInvariants;
+  /** Checks that members and clients do nothing before its precondition holds. */
+  readonly ordering: OrderingInvariants;
+  /** Checks the responses that a history checker cannot. */
+  readonly responses: ResponseInvariants;
+  /** Checks that memory and backend match. */
   readonly audit: Audit;
 
   private readonly leaderOfTerm = new Map<number, number>();
   private readonly entriesByIndex: EntryFact[] = [];
   private readonly appliedHashes: number[] = [];
   private readonly appliedDigests: number[] = [];
-  private readonly promises: Promises[];
+  private readonly acknowledgedStates: AcknowledgedState[];
   private committedTerm = 0;
   private committedDuringTerm = 0;
   private ackedIndex = 0;
   private ackedTerm = 0;
   private ackedDuringTerm = 0;
-  /** Up to here a leader counted, and a quorum's disks held it. */
+  /** The highest committed index that has been checked to be durable on a quorum. */
   private quorumIndex = 0;
   private readonly nameOf: (member: number) => string;
 
   constructor(members: number, nameOf: (member: number) => string) {
     this.nameOf = nameOf;
-    const tell = (invariant: InvariantName, description: StructuredMessage, about: readonly number[]): void =>
+    const report = (invariant: InvariantName, description: StructuredMessage, about: readonly number[]): void =>
       this.violate(invariant, description, about);
     this.logs = new DurableLogs(members);
-    this.ballots = new Ballots(nameOf, tell, this.looked);
-    this.upkeep = new Upkeep(members, nameOf, tell, this.looked);
-    this.standing = new Standing(nameOf, tell, this.looked);
-    this.conduct = new Conduct(nameOf, tell, this.looked);
-    this.answers = new Answers(nameOf, tell, this.looked);
-    this.audit = new Audit(nameOf, tell, this.looked);
-    this.promises = Array.from({ length: members + 1 }, () => ({
+    this.elections = new ElectionInvariants(nameOf, report, this.checkCounts);
+    this.local = new LocalInvariants(members, nameOf, report, this.checkCounts);
+    this.health = new HealthInvariants(nameOf, report, this.checkCounts);
+    this.ordering = new OrderingInvariants(nameOf, report, this.checkCounts);
+    this.responses = new ResponseInvariants(nameOf, report, this.checkCounts);
+    this.audit = new Audit(nameOf, report, this.checkCounts);
+    this.acknowledgedStates = Array.from({ length: members + 1 }, () => ({
       term: 0,
       vote: 0,
       index: 0,
@@ -218,14 +226,14 @@ export class Invariants {
     if (count <= violationsKept) (expected ? this.expected : this.violations).push(violation);
   }
 
-  /** A member became leader. `termAt` reads its log. */
+  /** Called when a member becomes leader. `termAt` reads its log. */
   onLeader(member: number, term: number, termAt: LogReader): void {
-    this.looked.electionSafety++;
+    this.checkCounts.electionSafety++;
     const other = this.leaderOfTerm.get(term);
     if (other !== undefined && other !== member) {
       this.violate(
         'electionSafety',
-        msg('raft/two-leaders', '{first} and {second} both led term {term}', {
+        msg('raft/two-leaders', '{first} and {second} were both leader in term {term}', {
           first: this.nameOf(other),
           second: this.nameOf(member),
           term,
@@ -254,8 +262,8 @@ export class Invariants {
     termAt: LogReader,
     [index, term, duringTerm]: readonly [number, number, number],
   ): void {
-    this.looked[invariant]++;
-    // A late winner of an older term owes nothing to a newer one.
+    this.checkCounts[invariant]++;
+    // A leader that wins an old term late need not have entries committed in a newer term.
     if (index === 0 || duringTerm >= leaderTerm) return;
     const found = termAt(index);
     if (found === term || found === inSnapshot) return;
@@ -267,16 +275,19 @@ export class Invariants {
       invariant,
       msg(
         'raft/leader-lacks-entry',
-        '{member} leads term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
+        '{member} is the leader of term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
         { member: this.nameOf(leader), leaderTerm, found: holds, index, term, status: what, duringTerm },
       ),
       [leader],
     );
   }
 
-  /** An entry of a member's log, behind an entry of `previousTerm`: as it is put there, or as a start finds it. */
+  /**
+   * Checks log matching for an entry that a member appends or reads at startup. The preceding entry has
+   * `previousTerm`.
+   */
   matchLogs(member: number, index: number, term: number, previousTerm: number, hash: number): void {
-    this.looked.logMatching++;
+    this.checkCounts.logMatching++;
     const rival = this.entriesByIndex[index];
     let known = rival;
     while (known !== undefined && known.term !== term) known = known.rival;
@@ -301,18 +312,19 @@ export class Invariants {
     }
   }
 
-  /** A member put an entry into its log behind an entry of `previousTerm`. */
+  /** Called when a member appends an entry after an entry of `previousTerm`. */
   onAppend(member: number, index: number, term: number, previousTerm: number, hash: number): void {
     this.matchLogs(member, index, term, previousTerm, hash);
-    // A conflicting suffix was cut off with the new leader's consent: what was promised about it is void.
-    const promise = this.promises[member] as Promises;
-    if (index <= promise.index && (index < promise.index || term !== promise.indexTerm)) {
-      promise.index = index - 1;
-      promise.indexTerm = previousTerm;
+    // A new leader replaced a conflicting suffix, so earlier acknowledgements of that suffix no longer bind
+    // the member.
+    const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
+    if (index <= acknowledged.index && (index < acknowledged.index || term !== acknowledged.indexTerm)) {
+      acknowledged.index = index - 1;
+      acknowledged.indexTerm = previousTerm;
     }
   }
 
-  /** A member learnt that everything up to the entry (index, term) is committed. */
+  /** Called when a member learns that all entries up to (index, term) are committed. */
   onCommit(memberTerm: number, index: number, term: number): void {
     if (index <= this.committedIndex) return;
     this.committedIndex = index;
@@ -321,11 +333,12 @@ export class Invariants {
   }
 
   /**
-   * A leader counted everything up to (index, term) as committed, or a member told a client so. The voters are those the member
-   * knows: where the configuration changed in the same step, it was counted with the one before or the one after.
+   * Checks that a quorum has durably stored the entry (index, term), which a leader has committed or a member
+   * has acknowledged to a client. If the configuration changed in the same step, a quorum of either `before`
+   * or `after` is enough.
    */
   onQuorum(member: number, index: number, term: number, before: Voters, after: Voters): void {
-    this.looked.quorumDurable++;
+    this.checkCounts.quorumDurable++;
     if (index <= this.quorumIndex) return;
     const { logs } = this;
     if (logs.quorumHolds(before, index, term) || (after !== before && logs.quorumHolds(after, index, term))) {
@@ -338,18 +351,18 @@ export class Invariants {
       'quorumDurable',
       msg(
         'raft/commit-without-quorum',
-        '{member} counts entry {index} of term {term} as committed, but it is not on the disks of {missing}: no quorum holds it',
+        '{member} treats entry {index} of term {term} as committed, but it is not durable on a quorum: the disks of {missing} lack it',
         { member: this.nameOf(member), index, term, missing: names },
       ),
       missing,
     );
-    // Told once: what is committed behind it stands on the same ground.
+    // Report this only once, not again for each earlier entry.
     this.quorumIndex = index;
   }
 
-  /** A member applied an entry; `digest` is the state's digest afterwards. */
+  /** Called when a member applies an entry. `digest` is the digest of its state afterwards. */
   onApply(member: number, index: number, hash: number, digest: number): void {
-    this.looked.stateMachineSafety++;
+    this.checkCounts.stateMachineSafety++;
     const known = this.appliedHashes[index];
     if (known === undefined) {
       assert(index > 0, 'log indexes start at 1');
@@ -360,7 +373,7 @@ export class Invariants {
     if (known !== hash) {
       this.violate(
         'stateMachineSafety',
-        msg('raft/applied-entry-differs', '{member} applied another entry at index {index} than the first', {
+        msg('raft/applied-entry-differs', '{member} applied a different entry at index {index} than the first member that applied that index', {
           member: this.nameOf(member),
           index,
         }),
@@ -371,7 +384,7 @@ export class Invariants {
         'stateMachineSafety',
         msg(
           'raft/state-differs',
-          '{member} has another state after applying entry {index} than the first that applied it',
+          'after applying entry {index}, {member} has a different state than the first member that applied it',
           { member: this.nameOf(member), index },
         ),
         [member],
@@ -379,23 +392,23 @@ export class Invariants {
     }
   }
 
-  /** A snapshot replaced a member's state by the one after entry `index`. */
+  /** Called when a member installs a snapshot of the state after entry `index`. */
   onInstalled(member: number, index: number, digest: number): void {
-    this.looked.stateMachineSafety++;
+    this.checkCounts.stateMachineSafety++;
     const known = this.appliedDigests[index];
     if (known === undefined || known === digest) return;
     this.violate(
       'stateMachineSafety',
       msg(
         'raft/snapshot-state-differs',
-        '{member} has another state after the snapshot at entry {index} than the first that applied it',
+        'after installing the snapshot at entry {index}, {member} has a different state than the first member that applied that entry',
         { member: this.nameOf(member), index },
       ),
       [member],
     );
   }
 
-  /** A member answered a client's write with success; the write is the entry (index, term). */
+  /** Called when a member acknowledges a client's write, which is the entry (index, term). */
   onAcked(memberTerm: number, index: number, term: number): void {
     if (index <= this.ackedIndex) return;
     this.ackedIndex = index;
@@ -403,29 +416,31 @@ export class Invariants {
     this.ackedDuringTerm = memberTerm;
   }
 
-  /** A member told another one that it has entries up to (index, term) for good. */
-  onPromisedAppend(member: number, index: number, term: number): void {
-    const promise = this.promises[member] as Promises;
-    if (index <= promise.index || term === inSnapshot) return;
-    promise.index = index;
-    promise.indexTerm = term;
+  /**
+   * Called when a member acknowledges to a leader that it has durably stored the entries up to (index, term).
+   */
+  onAppendAcknowledged(member: number, index: number, term: number): void {
+    const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
+    if (index <= acknowledged.index || term === inSnapshot) return;
+    acknowledged.index = index;
+    acknowledged.indexTerm = term;
   }
 
-  /** A member granted its vote. */
-  onPromisedVote(member: number, term: number, vote: number): void {
-    this.ballots.onVote(member, term, vote);
-    const promise = this.promises[member] as Promises;
-    if (term < promise.term) return;
-    promise.term = term;
-    promise.vote = vote;
+  /** Called when a member grants its vote. */
+  onVoteGranted(member: number, term: number, vote: number): void {
+    this.elections.onVote(member, term, vote);
+    const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
+    if (term < acknowledged.term) return;
+    acknowledged.term = term;
+    acknowledged.vote = vote;
   }
 
-  /** A member handled an input without a panic. */
+  /** Called when a member has handled an input without a panic. */
   onInput(): void {
-    this.looked.noPanic++;
+    this.checkCounts.noPanic++;
   }
 
-  /** An assertion of the core failed inside a member. */
+  /** Called when an assertion fails inside a member. */
   onPanic(member: number, text: string): void {
     this.violate(
       'noPanic',
@@ -435,9 +450,12 @@ export class Invariants {
   }
 
   /**
-   * What a member's backend holds after a start: the effects of all entries up to `consistentIndex`, with their digest. Its log
-   * ends at `lastIndex`. Replaying the log from there is judged entry by entry, by `onApply`. `isDurable`: it was read from the platter;
-   * what only the page cache had, a power loss may still take.
+   * Checks a member's backend after a start. The backend reflects all entries up to `consistentIndex` and has
+   * the given digest, and the log ends at `lastIndex`. `onApply` then checks the replay of the remaining
+   * entries.
+   *
+   * `isDurable` is false if the state was read from unsynced data in the page cache, which a power loss can
+   * still drop.
    */
   onRecoveredState(
     member: number,
@@ -446,14 +464,14 @@ export class Invariants {
     digest: number,
     isDurable = true,
   ): void {
-    this.looked.durablePromise++;
-    this.looked.stateMachineSafety++;
-    const promise = this.promises[member] as Promises;
+    this.checkCounts.durableState++;
+    this.checkCounts.stateMachineSafety++;
+    const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
     const name = this.nameOf(member);
-    const tell = (description: PendingMessage<'member'>): void =>
-      this.violate('durablePromise', description({ member: name }), [member]);
+    const report = (description: PendingMessage<'member'>): void =>
+      this.violate('durableState', description({ member: name }), [member]);
     if (consistentIndex > lastIndex) {
-      tell((context) =>
+      report((context) =>
         msg(
           'storage/backend-ahead-of-log',
           "{member}'s backend holds entry {consistentIndex}, but its log ends at {lastIndex}",
@@ -461,89 +479,89 @@ export class Invariants {
         ),
       );
     }
-    // A log without entries is a new disk's.
-    if (lastIndex > 0 && consistentIndex < promise.consistentIndex) {
-      tell((context) =>
+    // An empty log means a new disk.
+    if (lastIndex > 0 && consistentIndex < acknowledged.consistentIndex) {
+      report((context) =>
         msg(
           'storage/backend-lost-entries',
-          "{member}'s backend held entry {before} after an earlier start, and now only {consistentIndex}",
-          { ...context, before: promise.consistentIndex, consistentIndex },
+          "{member}'s backend was at entry {before} after an earlier start, but is now only at {consistentIndex}",
+          { ...context, before: acknowledged.consistentIndex, consistentIndex },
         ),
       );
     }
-    if (isDurable || consistentIndex < promise.consistentIndex) promise.consistentIndex = consistentIndex;
+    if (isDurable || consistentIndex < acknowledged.consistentIndex) acknowledged.consistentIndex = consistentIndex;
     const known = this.appliedDigests[consistentIndex];
     if (known === undefined || known === digest) return;
     this.violate(
       'stateMachineSafety',
       msg(
         'raft/restart-state-differs',
-        '{member} has another state at entry {consistentIndex} after its restart than the first that applied it',
+        'after its restart, {member} has a different state at entry {consistentIndex} than the first member that applied it',
         { member: name, consistentIndex },
       ),
       [member],
     );
   }
 
-  /** A member has read its disk after a start. */
+  /** Checks that a member's log, term and vote survived a restart. */
   onRecovered(member: number, term: number, vote: number, termAt: LogReader): void {
-    this.looked.durablePromise++;
-    const promise = this.promises[member] as Promises;
+    this.checkCounts.durableState++;
+    const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
     const name = this.nameOf(member);
-    if (term < promise.term || (term === promise.term && vote !== promise.vote)) {
+    if (term < acknowledged.term || (term === acknowledged.term && vote !== acknowledged.vote)) {
       this.violate(
-        'durablePromise',
+        'durableState',
         msg(
           'raft/vote-lost',
-          '{member} voted for {candidate} in term {voteTerm}; after its restart its disk says term {term}, vote {vote}',
+          '{member} voted for {candidate} in term {voteTerm}, but after its restart its disk has term {term} and vote {vote}',
           {
             member: name,
-            candidate: this.nameOf(promise.vote),
-            voteTerm: promise.term,
+            candidate: this.nameOf(acknowledged.vote),
+            voteTerm: acknowledged.term,
             term,
             vote: vote === 0 ? 'none' : this.nameOf(vote),
           },
         ),
         [member],
       );
-      promise.term = 0;
+      acknowledged.term = 0;
     }
-    const found = promise.index > 0 ? termAt(promise.index) : inSnapshot;
-    if (found !== inSnapshot && found !== promise.indexTerm) {
+    const found = acknowledged.index > 0 ? termAt(acknowledged.index) : inSnapshot;
+    if (found !== inSnapshot && found !== acknowledged.indexTerm) {
       if (found > 0) this.hasOldTail.add(member);
       this.violate(
-        'durablePromise',
+        'durableState',
         msg(
           'raft/entry-lost',
-          '{member} acknowledged entry {index} of term {term}; after its restart its disk does not have it',
-          { member: name, index: promise.index, term: promise.indexTerm },
+          '{member} acknowledged entry {index} of term {term}, but after its restart its disk does not have it',
+          { member: name, index: acknowledged.index, term: acknowledged.indexTerm },
         ),
         [member],
       );
-      promise.index = 0;
+      acknowledged.index = 0;
     }
   }
 }
 
-// --- what one member must keep in order by itself
+// --- invariants of a single member
 
-type UpkeepInvariant = keyof typeof upkeepGuarantees;
+type LocalInvariant = keyof typeof localGuarantees;
 
-/** What is looked at after every input. */
-export interface UpkeepGauges {
+/** The gauges that are checked after every input. */
+export interface MemberGauges {
   readonly inflightMessages: number;
   readonly unappliedEntries: number;
-  readonly watchAnswers: number;
+  readonly queuedWatchResponses: number;
   readonly watchControls: number;
   readonly overdueNs: number;
   readonly appliedIndex: number;
   readonly consistentIndex: number;
 }
 
-/** Those that the member was started with: a run may have drawn smaller ones than etcd's. */
-type Bounds = Readonly<Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>>;
+/** The limits that the member was started with. A run's knobs can make them smaller than etcd's defaults. */
+type QueueLimits = Readonly<Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>>;
 
-/** A hash of all that is readable at a revision, after a compaction. */
+/** A hash of everything that is readable at a revision, given a compaction revision. */
 interface RevisionHash {
   readonly revision: number;
   readonly compactRevision: number;
@@ -551,48 +569,55 @@ interface RevisionHash {
 }
 
 /**
- * Committed entries that may wait to be applied: a member refuses requests from the first number on; as many again may be on their
- * way to a quorum by then.
+ * The most committed entries that may be waiting to be applied. A member rejects requests from
+ * `unappliedEntriesMax` on, and as many entries again may already be in flight.
  */
 const unappliedMax = 2 * unappliedEntriesMax;
 
-interface Kept {
+interface LocalState {
   consistentIndex: number;
-  /** What the backend held at the last start: it may be ahead of the log that is replayed. */
+  /**
+   * The consistent index at the last start. It can be ahead of the applied index while the log is replayed.
+   */
   recoveredIndex: number;
-  /** Said of each queue once until it is within its bound again. */
+  /**
+   * Whether a queue is over its limit. This suppresses repeated reports until all are within their limits
+   * again.
+   */
   overfull: boolean;
-  /** Readable contents when the removals of a compaction were planned. */
+  /** The hashes taken when the current compaction was scheduled. */
   planned: readonly RevisionHash[];
 }
 
 const resources = {
-  inflightAppends: msg('limit/inflight-appends', 'appends to one follower without an answer'),
-  unappliedEntries: msg('limit/unapplied-entries', 'committed entries that are not applied'),
-  watchResponses: msg('limit/watch-responses', 'answers in the channel of a watch stream'),
-  watchControls: msg('limit/watch-controls', "answers to a watch stream's requests"),
+  inflightAppends: msg('limit/inflight-appends', 'unacknowledged appends to one follower'),
+  unappliedEntries: msg('limit/unapplied-entries', 'committed but unapplied entries'),
+  watchResponses: msg('limit/watch-responses', 'responses queued on a watch stream'),
+  watchControls: msg('limit/watch-controls', 'control responses queued on a watch stream'),
   appendBytes: msg('limit/append-bytes', 'bytes in one append'),
-  watchBytes: msg('limit/watch-bytes', 'bytes in one answer to a watch'),
-  inflightSnapshots: msg('limit/inflight-snapshots', 'snapshots on their way'),
+  watchBytes: msg('limit/watch-bytes', 'bytes in one watch response'),
+  inflightSnapshots: msg('limit/inflight-snapshots', 'snapshots in flight'),
 };
 
-type Tell = (invariant: UpkeepInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (invariant: LocalInvariant, description: StructuredMessage, members: readonly number[]) => void;
 
 /**
- * A member's queues stay within their bounds, its backend's index in step, its history of revisions readable.
+ * Checks that a member's queues stay within their limits, its consistent index is valid and its revisions
+ * stay readable.
  *
- * A compaction may remove only what nobody can read any more. So what is readable is hashed when the removals are planned and again when
- * they are done, and members that hash the same revision after the same compaction must agree (etcd: HashKV).
+ * A compaction may remove only unreadable data. So the readable data is hashed when the compaction is
+ * scheduled and again when it finishes. Members that hash the same revision after the same compaction must
+ * also agree (etcd: HashKV).
  */
-class Upkeep {
-  /** By stream and watch: whether it wants large answers in parts. */
-  private readonly wantsParts = new Map<number, Map<number, boolean>>();
+class LocalInvariants {
+  /** By stream and watch id: whether the watch requested fragmented responses. */
+  private readonly wantsFragments = new Map<number, Map<number, boolean>>();
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<UpkeepInvariant, number>;
-  private readonly kept: readonly Kept[];
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<LocalInvariant, number>;
+  private readonly state: readonly LocalState[];
   private lastHash: RevisionHash | null = null;
-  /** The first hash of each revision after each compaction, and whose it is. */
+  /** By revision and compaction revision: the first hash that was computed, and by which member. */
   private readonly hashes = new Map<
     number,
     Map<number, { readonly hash: number; readonly member: number }>
@@ -601,13 +626,13 @@ class Upkeep {
   constructor(
     members: number,
     nameOf: (member: number) => string,
-    tell: Tell,
-    looked: Record<UpkeepInvariant, number>,
+    report: ReportViolation,
+    checkCounts: Record<LocalInvariant, number>,
   ) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
-    this.kept = Array.from({ length: members + 1 }, () => ({
+    this.report = report;
+    this.checkCounts = checkCounts;
+    this.state = Array.from({ length: members + 1 }, () => ({
       consistentIndex: 0,
       recoveredIndex: 0,
       overfull: false,
@@ -615,71 +640,71 @@ class Upkeep {
     }));
   }
 
-  /** A member has read its disk, or a snapshot replaced its state: its backend holds the effects up to this entry. */
+  /** Called when a member has read its disk or installed a snapshot. */
   onRestored(member: number, consistentIndex: number): void {
-    const kept = this.kept[member] as Kept;
-    kept.consistentIndex = consistentIndex;
-    kept.recoveredIndex = consistentIndex;
-    kept.planned = [];
-    kept.overfull = false;
+    const state = this.state[member] as LocalState;
+    state.consistentIndex = consistentIndex;
+    state.recoveredIndex = consistentIndex;
+    state.planned = [];
+    state.overfull = false;
   }
 
-  /** After every input of a member. */
-  onGauges(member: number, gauges: UpkeepGauges, bounds: Bounds = memberLimits): void {
-    this.looked.boundedQueues++;
-    this.looked.consistentIndex++;
-    const kept = this.kept[member] as Kept;
+  /** Called after every input of a member. */
+  onGauges(member: number, gauges: MemberGauges, limits: QueueLimits = memberLimits): void {
+    this.checkCounts.boundedQueues++;
+    this.checkCounts.consistentIndex++;
+    const state = this.state[member] as LocalState;
     const { consistentIndex, appliedIndex } = gauges;
-    if (consistentIndex !== kept.consistentIndex)
+    if (consistentIndex !== state.consistentIndex)
       this.onConsistentIndex(member, consistentIndex, appliedIndex);
     const overfull =
-      gauges.inflightMessages > bounds.inflightMessagesMax ||
+      gauges.inflightMessages > limits.inflightMessagesMax ||
       gauges.unappliedEntries > unappliedMax ||
-      gauges.watchAnswers > bounds.watchChannelSlots ||
-      gauges.watchControls > bounds.watchControlSlots ||
+      gauges.queuedWatchResponses > limits.watchChannelSlots ||
+      gauges.watchControls > limits.watchControlSlots ||
       gauges.overdueNs > 0;
-    if (overfull && !kept.overfull) this.onOverfull(member, gauges, bounds);
-    kept.overfull = overfull;
+    if (overfull && !state.overfull) this.onOverfull(member, gauges, limits);
+    state.overfull = overfull;
   }
 
   private onConsistentIndex(member: number, consistentIndex: number, appliedIndex: number): void {
-    const kept = this.kept[member] as Kept;
+    const state = this.state[member] as LocalState;
     const name = this.nameOf(member);
-    if (consistentIndex < kept.consistentIndex) {
+    if (consistentIndex < state.consistentIndex) {
       const description = msg(
         'storage/consistent-index-decreased',
         "{member}'s backend went back from entry {before} to {consistentIndex}",
-        { member: name, before: kept.consistentIndex, consistentIndex },
+        { member: name, before: state.consistentIndex, consistentIndex },
       );
-      this.tell('consistentIndex', description, [member]);
+      this.report('consistentIndex', description, [member]);
     }
-    if (consistentIndex > appliedIndex && consistentIndex > kept.recoveredIndex) {
+    if (consistentIndex > appliedIndex && consistentIndex > state.recoveredIndex) {
       const description = msg(
         'storage/consistent-index-ahead',
-        "{member}'s backend says that it holds entry {consistentIndex}, but only {appliedIndex} is applied",
+        "{member}'s backend has consistent index {consistentIndex}, but the applied index is only {appliedIndex}",
         { member: name, consistentIndex, appliedIndex },
       );
-      this.tell('consistentIndex', description, [member]);
+      this.report('consistentIndex', description, [member]);
     }
-    kept.consistentIndex = consistentIndex;
+    state.consistentIndex = consistentIndex;
   }
 
-  private onOverfull(member: number, gauges: UpkeepGauges, bounds: Bounds): void {
-    const { inflightMessages, unappliedEntries, watchAnswers, watchControls, overdueNs } = gauges;
+  private onOverfull(member: number, gauges: MemberGauges, limits: QueueLimits): void {
+    const { inflightMessages, unappliedEntries, queuedWatchResponses, watchControls, overdueNs } = gauges;
     const queues: readonly (readonly [StructuredMessage, number, number])[] = [
-      [resources.inflightAppends, inflightMessages, bounds.inflightMessagesMax],
+      [resources.inflightAppends, inflightMessages, limits.inflightMessagesMax],
       [resources.unappliedEntries, unappliedEntries, unappliedMax],
-      [resources.watchResponses, watchAnswers, bounds.watchChannelSlots],
-      [resources.watchControls, watchControls, bounds.watchControlSlots],
+      [resources.watchResponses, queuedWatchResponses, limits.watchChannelSlots],
+      [resources.watchControls, watchControls, limits.watchControlSlots],
     ];
     for (const [what, count, max] of queues) this.onBounded(member, what, count, max);
     if (overdueNs <= 0) return;
-    const late = msg('limit/overdue-by', '{overdueMs} ms after its time was over', {
+    const late = msg('limit/overdue-by', '{overdueMs} ms after its timeout', {
       overdueMs: Math.round(overdueNs / nsPerMs),
     });
-    this.tell(
+    this.report(
       'boundedQueues',
-      msg('limit/request-overdue', 'on {member} a proposal or read still waited {late}', {
+      msg('limit/request-overdue', 'on {member}, a proposal or read was still pending {late}', {
         member: this.nameOf(member),
         late,
       }),
@@ -687,27 +712,27 @@ class Upkeep {
     );
   }
 
-  /** An append of several entries: a single one may have any size. */
+  /** Checks the size of an append with several entries. A single entry may have any size. */
   onAppendSent(member: number, bytes: number, bytesMax: number): void {
     this.onBounded(member, resources.appendBytes, bytes, bytesMax);
   }
 
-  /** A member is asked for a watch. */
-  onWatchAsked(stream: number, { watch_id: id = 0, fragment }: WatchCreateRequest): void {
-    const known = this.wantsParts.get(stream) ?? new Map<number, boolean>();
-    // An id that is asked for twice, or that the member may choose, may be another watch's.
+  /** Called when a member receives a request to create a watch. */
+  onWatchRequested(stream: number, { watch_id: id = 0, fragment }: WatchCreateRequest): void {
+    const known = this.wantsFragments.get(stream) ?? new Map<number, boolean>();
+    // An id that is requested twice, or that the member chooses, is ambiguous and is not checked.
     if (id === 0) known.clear();
-    this.wantsParts.set(stream, known.set(id, fragment === true && !known.has(id) && !known.has(0)));
+    this.wantsFragments.set(stream, known.set(id, fragment === true && !known.has(id) && !known.has(0)));
   }
 
-  /** Counts keys and values alone. A single event may have any size. */
-  onWatchAnswer(
+  /** Checks the size of a watch response, counting only keys and values. A single event may have any size. */
+  onWatchResponse(
     member: number,
     stream: number,
     { watch_id: id, events }: WatchResponse,
     bytesMax: number,
   ): void {
-    if (events.length < 2 || this.wantsParts.get(stream)?.get(id) !== true) return;
+    if (events.length < 2 || this.wantsFragments.get(stream)?.get(id) !== true) return;
     const bytes = events.reduce((sum, { kv }) => sum + kv.key.length + kv.value.length, 0);
     this.onBounded(member, resources.watchBytes, bytes, bytesMax);
   }
@@ -718,7 +743,7 @@ class Upkeep {
 
   private onBounded(member: number, what: StructuredMessage, count: number, max: number): void {
     if (count > max)
-      this.tell(
+      this.report(
         'boundedQueues',
         msg('limit/exceeded', '{member} has {count} {resource}; the limit is {max}', {
           member: this.nameOf(member),
@@ -732,48 +757,52 @@ class Upkeep {
 
   // --- revisions
 
-  /** A compaction is planned, or its removals are done: what is readable at some revisions, which must be the same both times. */
+  /**
+   * Called when a compaction is scheduled and when it finishes, with hashes of some revisions. They must be
+   * equal both times.
+   */
   onCompaction(member: number, isDone: boolean, hashes: readonly RevisionHash[]): void {
-    const kept = this.kept[member] as Kept;
+    const state = this.state[member] as LocalState;
     for (const hash of hashes) this.onHash(member, hash);
     if (!isDone) {
-      kept.planned = hashes;
+      state.planned = hashes;
       return;
     }
-    this.looked.keptRevisions++;
-    for (const { revision, compactRevision, hash } of kept.planned) {
+    this.checkCounts.keptRevisions++;
+    for (const { revision, compactRevision, hash } of state.planned) {
       const now = hashes.find(
         (each) => each.revision === revision && each.compactRevision === compactRevision,
       );
       if (now === undefined || now.hash === hash) continue;
       const description = msg(
         'storage/compaction-changed-read',
-        'after the removals of the compaction at revision {compactRevision}, {member} reads something else at revision {revision} than before',
+        'the compaction at revision {compactRevision} changed what {member} reads at revision {revision}',
         { compactRevision, member: this.nameOf(member), revision },
       );
-      this.tell('keptRevisions', description, [member]);
+      this.report('keptRevisions', description, [member]);
     }
-    kept.planned = [];
+    state.planned = [];
   }
 
-  /** Revisions to hash again when the removals are done. */
+  /** Returns the revisions to hash again when the compaction finishes. */
   plannedRevisions(member: number): readonly number[] {
-    return (this.kept[member] as Kept).planned.map(({ revision }) => revision);
+    return (this.state[member] as LocalState).planned.map(({ revision }) => revision);
   }
 
-  /** A member hashed all that is readable at a revision. */
+  /** Called when a member has hashed everything that is readable at a revision. */
   onHash(member: number, { revision, compactRevision, hash }: RevisionHash): void {
-    this.looked.equalHashes++;
+    this.checkCounts.equalHashes++;
     const last = this.lastHash;
     this.lastHash = { revision, compactRevision, hash };
-    // Each revision has a change. A hash that misses it would call any two stores equal.
+    // Every revision changes something, so equal hashes of different revisions mean that the hash ignores
+    // data.
     if (last?.hash === hash && last.revision !== revision && last.compactRevision === compactRevision) {
       const description = msg(
         'storage/stale-hash',
-        '{member} gave revision {revision} the hash of revision {hashedRevision}',
+        '{member} computed the same hash for revisions {revision} and {hashedRevision}',
         { member: this.nameOf(member), revision, hashedRevision: last.revision },
       );
-      this.tell('equalHashes', description, [member]);
+      this.report('equalHashes', description, [member]);
     }
     let ofRevision = this.hashes.get(revision);
     if (ofRevision === undefined) this.hashes.set(revision, (ofRevision = new Map()));
@@ -789,10 +818,10 @@ class Upkeep {
             });
       const description = msg(
         'storage/hashes-differ',
-        '{members} gave two hashes of revision {revision} after the compaction at {compactRevision}: {firstHash} and {hash}',
+        '{members} computed different hashes of revision {revision} after the compaction at {compactRevision}: {firstHash} and {hash}',
         { members: names, revision, compactRevision, firstHash: known.hash, hash },
       );
-      this.tell('equalHashes', description, [known.member, member]);
+      this.report('equalHashes', description, [known.member, member]);
     }
   }
 }

@@ -1,12 +1,14 @@
 /**
- * Knobs: bounds that a run draws from its seed, as FoundationDB's simulation does.
+ * Knobs: limits that each run draws from its seed, as in FoundationDB's simulation.
  *
- * etcd's bounds are made for a million keys. In a short run nothing comes near them: no log file is ever full, no answer is ever split, no
- * queue ever has no room, and the code for that is never run. So half of the runs of the catalogue turn some of these knobs down, mostly far, and
- * a few up: a backend that is committed seldom loses more in a crash. The other half run with etcd's own sizes.
+ * etcd's defaults are sized for a million keys. A short run never fills a WAL segment, splits a response or
+ * overflows a queue, so the code for those cases would never run. Half of the catalogue's runs therefore
+ * lower some of these limits, usually by a lot. A few are raised instead: a backend that commits rarely loses
+ * more in a crash.
  *
- * All members of a run have the same. What a scenario sets by itself stays as it is. What was drawn is in the run's options: a replay, a link and
- * a fork take it from there, and the shrinker turns knobs back, one by one.
+ * All members of a run have the same knobs, and a scenario's own settings take precedence. The drawn values
+ * are stored in the run's options, where replays, links and forks read them. The shrinker resets them one by
+ * one.
  */
 import * as z from 'zod';
 import { leaseCheckpointIntervalMs, memberLimits, watchWindow } from '../../../core/limits.ts';
@@ -18,8 +20,11 @@ import type { RandomStream } from '../../world/random.ts';
 import { clientTimeoutMs } from './limits.ts';
 import type { MemberSettings } from './scenario.ts';
 
-/** Where knobs stand when nobody turns them: etcd's own, if etcd has such a thing. Those of a member have the names of core/limits.ts. */
-const standards = {
+/**
+ * The default of each knob: etcd's own, where etcd has such a setting. A member's knobs have the names in
+ * core/limits.ts.
+ */
+const defaults = {
   ...memberLimits,
   leaseCheckpointMs: leaseCheckpointIntervalMs,
   corruptCheckMs: 0,
@@ -29,58 +34,61 @@ const standards = {
   clientTimeoutMs,
 } as const;
 
-export type KnobName = keyof typeof standards;
+export type KnobName = keyof typeof defaults;
 
-/** One of these is drawn. Behind each: what it brings about. */
+/** The values that each knob is drawn from. The comments name the behaviour that they provoke. */
 const values: Readonly<Record<KnobName, readonly number[]>> = {
   // --- raft and the log
-  requestTimeoutMs: [500, 2500], // members give up, and their clients hear why
-  messageBytesMax: [1, 300, 4000], // a log is sent, and applied, in many parts
-  inflightMessagesMax: [1, 3, 16], // a leader waits for its follower
-  unappliedEntriesMax: [10, 100], // a member refuses what it could not finish
-  snapshotCount: [10, 50, 200], // the log is cut, and followers need snapshots
-  catchUpEntries: [1, 5, 50], // who lags a little needs one
-  snapshotsInFlightMax: [1], // followers wait for each other
-  releaseDelayAfterSnapshotMs: [0, 1000], // the log is cut while a snapshot arrives
-  walSegmentBytes: [1000, 5000, 30_000], // the log has many files
-  walPreallocationBytes: [2000, 8000], // the last ends with zeros, as those of `serve` do
-  walFilesKept: [1, 2], // they are removed as soon as they may be
-  snapshotFilesKept: [1, 2], // so are snapshots
-  purgeIntervalMs: [100, 2000], // and often
+  requestTimeoutMs: [500, 2500], // members time out before clients do
+  messageBytesMax: [1, 300, 4000], // the log is sent and applied in many batches
+  inflightMessagesMax: [1, 3, 16], // flow control blocks the leader
+  unappliedEntriesMax: [10, 100], // members reject requests under load
+  snapshotCount: [10, 50, 200], // the log is compacted; followers need snapshots
+  catchUpEntries: [1, 5, 50], // a slightly lagging follower needs a snapshot
+  snapshotsInFlightMax: [1], // followers queue for snapshots
+  releaseDelayAfterSnapshotMs: [0, 1000], // the log is compacted during a snapshot transfer
+  walSegmentBytes: [1000, 5000, 30_000], // the WAL has many segments
+  walPreallocationBytes: [2000, 8000], // the last segment ends in zeros, as with `serve`
+  walFilesKept: [1, 2], // old segments are purged early
+  snapshotFilesKept: [1, 2], // old snapshots are purged early
+  purgeIntervalMs: [100, 2000], // purges are frequent
   // --- the backend and the store
   pageBytes: [1024, 2048], // trees have many pages and levels
-  batchIntervalMs: [10, 1000, 5000], // the backend is nearly as new as the log, or much older
-  batchOperationsMax: [5, 100], // it commits in the midst of many changes
-  pairCacheBytesMax: [0, 1000], // pairs are read from it
+  batchIntervalMs: [10, 1000, 5000], // the backend trails the log by a little or a lot
+  batchOperationsMax: [5, 100], // the backend commits in the middle of a burst
+  pairCacheBytesMax: [0, 1000], // reads miss the cache
   compactionBatchLimit: [5, 50], // a compaction takes many steps
-  compactionPauseMs: [1, 50], // and much happens between them
-  corruptCheckMs: [2000, 5000], // a leader compares all members' data, and must raise no alarm
+  compactionPauseMs: [1, 50], // other work interleaves with those steps
+  corruptCheckMs: [2000, 5000], // the corruption check runs, and must raise no alarm
   // --- leases, users
-  leaseRevokesPendingMax: [1, 3], // leases that end wait for each other
+  leaseRevokesPendingMax: [1, 3], // expired leases queue for revocation
   leaseCheckpointBatchMax: [1, 3], // checkpoints need several entries
-  leaseCheckpointMs: [1000, 5000], // they are written at all
-  authTokenTtlSeconds: [1, 5, 20], // clients have to sign in again
+  leaseCheckpointMs: [1000, 5000], // checkpoints are enabled
+  authTokenTtlSeconds: [1, 5, 20], // clients must authenticate again
   // --- watches
-  watchChannelSlots: [1, 4, 16], // a stream has no room, and its watchers fall behind
-  watchControlSlots: [1, 4], // nor for answers to requests
-  watchersPerSync: [1, 5], // watchers that lag wait for each other
-  watchBatchRevisionsMax: [1, 10, 100], // one that lags catches up in parts
-  watchSyncIntervalMs: [10, 1000], // soon, or late
-  watchVictimIntervalMs: [1, 200], // so do those whose stream had no room
-  watchProgressIntervalMs: [500, 5000], // silent ones hear of their revision
-  watchResponseBytesMax: [100, 2000], // an answer comes in fragments
-  clientWatchWindow: [1, 4], // members wait for clients that read
+  watchChannelSlots: [1, 4, 16], // streams fill up and their watchers fall behind
+  watchControlSlots: [1, 4], // the control channel fills up
+  watchersPerSync: [1, 5], // unsynced watchers queue
+  watchBatchRevisionsMax: [1, 10, 100], // an unsynced watcher catches up in batches
+  watchSyncIntervalMs: [10, 1000], // unsynced watchers catch up early or late
+  watchVictimIntervalMs: [1, 200], // blocked watchers are retried early or late
+  watchProgressIntervalMs: [500, 5000], // idle watchers get progress notifications
+  watchResponseBytesMax: [100, 2000], // responses are fragmented
+  clientWatchWindow: [1, 4], // members wait for clients to read
   // --- clients
-  clientTimeoutMs: [300, 4000, 9000], // who asked is gone when its answer comes, or waits for as long as the member
+  clientTimeoutMs: [300, 4000, 9000], // clients time out before or after members do
 };
 
 export const knobNames = Object.keys(values) as readonly KnobName[];
 
-/** Half of the runs turn knobs, each of them about half of all. */
+/** Half of the runs change knobs, and each such run changes about half of them. */
 const runsShare = [1, 2] as const;
 const knobsShare = [1, 2] as const;
 
-/** What a run turns, in the table's order; `without`: what its scenario has set. A stream for each, so that a new knob moves no other. */
+/**
+ * Draws a run's knobs, except those that the scenario sets (`without`). Each knob has its own random stream,
+ * so adding a knob does not change the others.
+ */
 export function drawKnobs(random: RandomStream, without: MemberSettings): Knobs {
   if (!random.chance(...runsShare)) return {};
   const drawn = knobNames.flatMap((name): readonly (readonly [KnobName, number])[] => {
@@ -91,26 +99,26 @@ export function drawKnobs(random: RandomStream, without: MemberSettings): Knobs 
   return Object.fromEntries(drawn);
 }
 
-/** Knobs that come from a file or a link. Throws UsageError. */
+/** Validates knobs that come from a file or a link. Throws UsageError. */
 export function checkKnobs(given: Knobs): void {
   checkInput(knobsSchema, given, 'knobs');
 }
 
-/** Each knob takes its standard value or one of those that are drawn. */
+/** Each knob must have its default value or one of the values that can be drawn. */
 export const knobsSchema: z.ZodType = z
   .strictObject(
-    Object.fromEntries(knobNames.map((name) => [name, z.literal([...values[name], standards[name]])])),
+    Object.fromEntries(knobNames.map((name) => [name, z.literal([...values[name], defaults[name]])])),
   )
   .partial();
 
-/** Where a knob stands. */
+/** Returns a knob's value, or its default. */
 export function knobOf(given: Knobs, name: KnobName): number {
-  return given[name] ?? standards[name];
+  return given[name] ?? defaults[name];
 }
 
-/** Those that members are started with. */
+/** Returns the knobs that are member settings. */
 export function memberSettingsOf(given: Knobs): MemberSettings {
   const ofMembers = Object.entries(given).filter(([name]) => name in memberDefaults);
-  const hasCheckpoints = knobOf(given, 'leaseCheckpointMs') !== standards.leaseCheckpointMs;
+  const hasCheckpoints = knobOf(given, 'leaseCheckpointMs') !== defaults.leaseCheckpointMs;
   return { ...Object.fromEntries(ofMembers), ...(hasCheckpoints ? { leaseCheckpoints: true } : {}) };
 }

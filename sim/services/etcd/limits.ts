@@ -1,22 +1,28 @@
-/** Defaults of a simulated cluster, with their units and reasons. */
+/** The timeouts of a simulated cluster. */
 import { nsPerMs } from '../../../core/limits.ts';
 
-/** A member that asks another something and hears nothing gives up after this. */
+/** How long a member waits for the response to a peer call. */
 export const peerCallTimeoutNs = 1000 * nsPerMs;
-/** A connection over which nothing comes through counts as lost after this (gRPC keep-alive: half of it in etcd's client). */
+/** How long it takes both ends to notice that a watch stream is broken (compare gRPC keep-alive). */
 export const streamTimeoutNs = 2000 * nsPerMs;
-/** A member that sends a snapshot and hears nothing gives it up after this. */
+/** How long a member waits for the acknowledgement of a snapshot. */
 export const snapshotTimeoutNs = 1000 * nsPerMs;
 
-/** A client gives up on an answer after this; its outcome is then unknown. */
+/** How long a client waits for a response. After that, the outcome is unknown. */
 export const clientTimeoutMs = 1500;
 
-/** After the healing at the end, the cluster must take a write within this time. etcd elects within 2 s without faults. */
+/**
+ * In the recovery phase, the cluster must accept a write within this time. Without faults, etcd elects a
+ * leader within 2 s.
+ */
 export const livenessTimeoutMs = 20_000;
-/** Then every member must have applied the same entries within this time. */
+/** After that write, all members must have applied the same entries within this time. */
 export const convergenceTimeoutMs = 10_000;
-/** Where disks have lied too much, nobody promises that. A follower that has forgotten entries then refuses its leader's as fast as they come, for ever. */
-export const unpromisedTimeoutMs = 1000;
+/**
+ * How long to wait for convergence when disk damage has voided the guarantee. It is short because a follower
+ * that lost entries rejects the leader's appends in a tight loop forever.
+ */
+export const unguaranteedTimeoutMs = 1000;
 
-/** And this long a broken cluster is asked to serve the final reads. */
+/** How long the final reads may take after an invariant has been violated. */
 export const brokenTimeoutMs = 5000;

@@ -1,18 +1,22 @@
 /**
- * Why a cluster does not go on, a line for each member and for each client that can't reach somebody: what it is, and for whom or what it
- * waits. It is told from how the world is, not from what members believe of each other.
+ * Liveness checks, and the explanation of why a cluster makes no progress.
  *
- *     n1 leads term 3, entry 9 needs 2 of 3 and is on n1: n2 is down: it lost power; n3 can not answer: the link from n1 to n3 is cut
+ * `explainNoProgress` returns one line for each member, and for each partitioned client, stating what it is
+ * waiting for. It uses the simulator's true state, not what members believe about each other:
  *
- * And what must happen in time during a run. A duty is asked for only while nothing stands in the way, and its time begins anew whenever something
- * does, or as soon as there is progress:
+ *     n1 leads term 3, entry 9 needs 2 of 3 and is on n1: n2 is down: it lost power; n3 cannot respond: ...
  *
- *     0 s  n2 is behind n1     1 s  n2's disk stands still     3 s  it goes on     13 s  n2 is where it was: broken (10 s)
+ * `LivenessChecker` enforces deadlines during the run. A deadline applies only while no active fault can
+ * block progress. It restarts after every such fault, and whenever there is progress:
  *
- * A timeout is never a false answer, so no history objects to a member that leaves some requests lying. But when nothing at all has gone wrong
- * for a while (`Calm`), a request that comes is answered at once.
+ *     0 s: n2 lags behind n1    1 s: n2's disk stalls    3 s: the stall ends    13 s: no progress, violation
  *
- * Chores are duties that concern a member alone, and that no client misses before a disk is full or a start takes an hour.
+ * A timeout is always a legal outcome, so history checkers accept a member that ignores some requests. But
+ * once the cluster has been fault-free for a while (`StabilityTracker`), new requests must get prompt
+ * responses.
+ *
+ * `MaintenanceChecker` checks a member's background maintenance. Clients would notice its absence only when a
+ * disk fills up or a restart takes an hour.
  */
 import { type ClientRequest, isAuthRequest } from '../../../core/api/rpcs.ts';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -27,15 +31,15 @@ import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './process.ts';
 import { msg, type MessageField, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
 
-export function whoWaits(cluster: Cluster): StructuredMessage[] {
-  return new Waiting(cluster).lines();
+export function explainNoProgress(cluster: Cluster): StructuredMessage[] {
+  return new ProgressExplainer(cluster).lines();
 }
 
-class Waiting {
+class ProgressExplainer {
   private readonly cluster: Cluster;
   private readonly voters: readonly number[];
   private readonly majority: number;
-  /** Links that are cut or hold what is sent, as `from->to`. */
+  /** The links that are partitioned or holding messages, as `from->to`. */
   private readonly disturbed: ReadonlySet<string>;
 
   constructor(cluster: Cluster) {
@@ -56,14 +60,14 @@ class Waiting {
       );
     });
     const clients = cluster.clients.flatMap(({ endpoint }) => {
-      const cutOff = cluster.members.filter((member) => this.linkTrouble(endpoint, member) !== null);
+      const unreachableMembers = cluster.members.filter((member) => this.describeLinkFault(endpoint, member) !== null);
       const name = cluster.world.shared.nameOf(endpoint);
-      return cutOff.length === 0
+      return unreachableMembers.length === 0
         ? []
         : [
-            msg('waiting/client-partitioned', '{client} does not reach {members}', {
+            msg('waiting/client-partitioned', '{client} cannot reach {members}', {
               client: name,
-              members: names(cutOff),
+              members: names(unreachableMembers),
             }),
           ];
     });
@@ -76,32 +80,32 @@ class Waiting {
 
   private state(process: MemberProcess): StructuredMessage {
     const { member, paused } = process;
-    const away = this.absence(process);
+    const away = this.describeUnavailability(process);
     if (member === null) return away ?? msg('waiting/down', 'is down');
-    const role = roleWords[member.role](member.term);
+    const role = roleDescriptions[member.role](member.term);
     if (paused)
-      return msg('waiting/paused-in-role', 'is paused: it {role}, and neither hears nor says anything', {
+      return msg('waiting/paused-in-role', 'is paused: it {role}, but neither receives nor sends anything', {
         role,
       });
     if (member.role === 'leader')
-      return msg('waiting/in-role', '{role}, {state}', { role, state: this.leading(process) });
+      return msg('waiting/in-role', '{role}, {state}', { role, state: this.describeLeader(process) });
     if (member.role === 'follower')
-      return msg('waiting/in-role', '{role}, {state}', { role, state: this.following(process) });
-    return msg('waiting/in-role', '{role}, {state}', { role, state: this.standing(process) });
+      return msg('waiting/in-role', '{role}, {state}', { role, state: this.describeFollower(process) });
+    return msg('waiting/in-role', '{role}, {state}', { role, state: this.describeCandidate(process) });
   }
 
-  /** Why a member can't answer anybody; null if it could. */
-  private absence(process: MemberProcess): StructuredMessage | null {
+  /** Returns why a member cannot respond to anything, or null if it can. */
+  private describeUnavailability(process: MemberProcess): StructuredMessage | null {
     if (process.booting) {
       return process.disk.stalled
-        ? msg('waiting/boot-stalled', 'waits for its disk to start, which stands still')
+        ? msg('waiting/boot-stalled', 'cannot start, because its disk is stalled')
         : msg('waiting/starting', 'is starting');
     }
     if (process.isUp) return process.paused ? msg('waiting/paused', 'is paused') : null;
     return this.endOf(process.number);
   }
 
-  /** How the member's last life ended. */
+  /** Describes how the member's last process ended. */
   private endOf(member: number): StructuredMessage {
     const { trace } = this.cluster.world;
     for (let row = trace.length - 1; row >= 0; row--) {
@@ -116,19 +120,19 @@ class Waiting {
     return msg('waiting/never-started', 'is down: it was never started');
   }
 
-  // --- what roles wait for
+  // --- what each role waits for
 
-  private leading({ number: leader, member }: MemberProcess): StructuredMessage {
+  private describeLeader({ number: leader, member }: MemberProcess): StructuredMessage {
     if (member === null) return msg('waiting/down', 'is down');
     const { term, commitIndex } = member;
     let last = commitIndex;
     while (member.termAt(last + 1) !== -1) last++;
-    // Only an entry of its own term is committed by counting (Raft paper, section 5.4.2).
+    // A leader commits by counting replicas only for entries of its own term (Raft paper, section 5.4.2).
     let index = commitIndex + 1;
     while (index < last && member.termAt(index) !== term) index++;
     if (index > last) {
       const reached = this.voters.filter(
-        (voter) => voter === leader || this.hindrance(leader, voter) === null,
+        (voter) => voter === leader || this.obstacle(leader, voter) === null,
       );
       const committed = msg('waiting/all-committed', 'all {last} entries are committed', { last });
       if (reached.length >= this.majority) return committed;
@@ -144,21 +148,21 @@ class Waiting {
     }
     const having = this.voters.filter((voter) => this.process(voter).member?.termAt(index) === term);
     const lacking = this.voters.filter((voter) => !having.includes(voter));
-    const unheard = having.filter((voter) => this.hindrance(leader, voter) !== null);
+    const unreachable = having.filter((voter) => this.obstacle(leader, voter) !== null);
     return msg('waiting/commit-quorum', 'entry {index} needs {quorum} and is on {having}: {missing}', {
       index,
       quorum: this.need(),
       having: names(having),
-      missing: this.missing(leader, [...unheard, ...lacking]),
+      missing: this.missing(leader, [...unreachable, ...lacking]),
     });
   }
 
-  private standing({ number: candidate, member }: MemberProcess): StructuredMessage {
+  private describeCandidate({ number: candidate, member }: MemberProcess): StructuredMessage {
     const { term = 0 } = member ?? {};
-    // Who would agree writes nothing down.
+    // Pre-votes are not recorded by the members that grant them.
     if (member?.role === 'preCandidate') {
       const others = this.voters.filter((voter) => voter !== candidate);
-      return msg('waiting/pre-vote-quorum', 'needs {quorum} to agree, itself one of them: {missing}', {
+      return msg('waiting/pre-vote-quorum', 'needs the pre-votes of {quorum}, including its own: {missing}', {
         quorum: this.need(),
         missing: this.missing(candidate, others),
       });
@@ -168,37 +172,37 @@ class Waiting {
       return other?.term === term && other.vote === candidate;
     });
     const others = this.voters.filter((voter) => voter !== candidate);
-    const heard = agreeing.filter(
-      (voter) => voter === candidate || this.hindrance(candidate, voter) === null,
+    const reachable = agreeing.filter(
+      (voter) => voter === candidate || this.obstacle(candidate, voter) === null,
     );
-    const missing = others.filter((voter) => !heard.includes(voter));
+    const missing = others.filter((voter) => !reachable.includes(voter));
     return msg('waiting/vote-quorum', 'needs the votes of {quorum} and has {votes}: {missing}', {
       quorum: this.need(),
-      votes: names(heard),
+      votes: names(reachable),
       missing: this.missing(candidate, missing, term),
     });
   }
 
-  private following({ number: follower, member }: MemberProcess): StructuredMessage {
+  private describeFollower({ number: follower, member }: MemberProcess): StructuredMessage {
     const leader = member?.leader ?? 0;
     if (leader === 0)
-      return msg('waiting/no-leader', 'knows nobody who leads and waits for its election timeout');
+      return msg('waiting/no-leader', 'knows no leader and waits for its election timeout');
     const { member: led } = this.process(leader);
-    const gone = this.absence(this.process(leader));
+    const gone = this.describeUnavailability(this.process(leader));
     if (gone !== null)
       return msg('waiting/leader-unavailable', 'waits for {leader}, which {reason}', {
         leader: `n${leader}`,
         reason: gone,
       });
     if (led?.role !== 'leader')
-      return msg('waiting/leader-deposed', 'waits for {leader}, which does not lead any more', {
+      return msg('waiting/leader-deposed', 'waits for {leader}, which is no longer the leader', {
         leader: `n${leader}`,
       });
-    const cut = this.linkTrouble(leader, follower);
-    if (cut !== null)
+    const linkFault = this.describeLinkFault(leader, follower);
+    if (linkFault !== null)
       return msg('waiting/leader-unreachable', 'waits for {leader}: {reason}', {
         leader: `n${leader}`,
-        reason: cut,
+        reason: linkFault,
       });
     const { commitIndex = 0, appliedIndex = 0 } = member ?? {};
     if (commitIndex < led.commitIndex)
@@ -211,7 +215,7 @@ class Waiting {
           appliedIndex,
           commitIndex,
         })
-      : msg('waiting/caught-up', 'has all that {leader} has committed', { leader: `n${leader}` });
+      : msg('waiting/caught-up', 'has everything that {leader} has committed', { leader: `n${leader}` });
   }
 
   private need(): StructuredMessage {
@@ -221,53 +225,52 @@ class Waiting {
     });
   }
 
-  /** Why each of these has not answered. `term`: of an election. */
-  private missing(asker: number, voters: readonly number[], term = 0): StructuredMessage {
+  /** Explains why each of these voters has not responded. `term` is the election's term, or 0. */
+  private missing(requester: number, voters: readonly number[], term = 0): StructuredMessage {
     const reasons = voters.map((voter) => {
       const { member } = this.process(voter);
-      const hindrance = this.hindrance(asker, voter);
-      if (hindrance !== null)
-        return msg('waiting/member', '{member} {state}', { member: `n${voter}`, state: hindrance });
+      const obstacle = this.obstacle(requester, voter);
+      if (obstacle !== null)
+        return msg('waiting/member', '{member} {state}', { member: `n${voter}`, state: obstacle });
       if (member !== null && term > 0 && member.term > term)
-        return msg('waiting/higher-term', '{voter} is in term {term} already', {
+        return msg('waiting/higher-term', '{voter} is already in term {term}', {
           voter: `n${voter}`,
           term: member.term,
         });
-      if (member !== null && member.term === term && member.vote !== 0 && member.vote !== asker)
+      if (member !== null && member.term === term && member.vote !== 0 && member.vote !== requester)
         return msg('waiting/voted-for-other', '{voter} voted for {vote}', {
           voter: `n${voter}`,
           vote: `n${member.vote}`,
         });
-      if (member !== null && member.leader !== 0 && member.leader !== asker)
+      if (member !== null && member.leader !== 0 && member.leader !== requester)
         return msg('waiting/follows-other', '{voter} follows {leader}', {
           voter: `n${voter}`,
           leader: `n${member.leader}`,
         });
-      return msg('waiting/no-response', '{voter} has not answered', { voter: `n${voter}` });
+      return msg('waiting/no-response', '{voter} has not responded', { voter: `n${voter}` });
     });
     return reasons.length === 0
-      ? msg('waiting/only-time', 'nothing is missing but time')
+      ? msg('waiting/only-time', 'nothing blocks it, and it only needs more time')
       : reasons.reduce((first, second) => msg('waiting/reasons', '{first}; {second}', { first, second }));
   }
 
-  /** What keeps `voter` from answering `asker`; null if nothing does. */
-  private hindrance(asker: number, voter: number): StructuredMessage | null {
+  /** Returns what prevents `voter` from responding to `requester`, or null. */
+  private obstacle(requester: number, voter: number): StructuredMessage | null {
     const process = this.process(voter);
-    const away = this.absence(process);
+    const away = this.describeUnavailability(process);
     if (away !== null) return away;
-    const trouble = this.linkTrouble(asker, voter) ?? this.linkTrouble(voter, asker);
-    if (trouble !== null) return msg('waiting/unreachable', 'can not answer: {reason}', { reason: trouble });
+    const linkFault = this.describeLinkFault(requester, voter) ?? this.describeLinkFault(voter, requester); if (linkFault !== null) return msg('waiting/unreachable', 'cannot respond: {reason}', { reason: linkFault });
     return process.disk.stalled
-      ? msg('waiting/cannot-sync', 'can not answer: its disk completes no sync')
+      ? msg('waiting/cannot-sync', 'cannot respond: its disk is stalled')
       : null;
   }
 
-  private linkTrouble(from: number, to: number): StructuredMessage | null {
+  private describeLinkFault(from: number, to: number): StructuredMessage | null {
     if (!this.disturbed.has(linkName(from, to))) return null;
     const { network } = this.cluster.world;
     const what = network.isOpen(from, to)
-      ? msg('waiting/link-clogged', 'holds back what is sent')
-      : msg('waiting/link-partitioned', 'is cut');
+      ? msg('waiting/link-clogged', 'is holding messages')
+      : msg('waiting/link-partitioned', 'is partitioned');
     return msg('waiting/link', 'the link from {from} to {to} {state}', {
       from: this.nameOf(from),
       to: this.nameOf(to),
@@ -280,22 +283,22 @@ class Waiting {
   }
 }
 
-const roleWords = {
+const roleDescriptions = {
   leader: (term: number) => msg('waiting/leader', 'leads term {term}', { term }),
   follower: (term: number) => msg('waiting/follower', 'follows in term {term}', { term }),
-  candidate: (term: number) => msg('waiting/candidate', 'stands for election in term {term}', { term }),
+  candidate: (term: number) => msg('waiting/candidate', 'is a candidate in term {term}', { term }),
   preCandidate: (term: number) =>
-    msg('waiting/pre-candidate', 'asks whether it may stand for election after term {term}', { term }),
+    msg('waiting/pre-candidate', 'is a pre-candidate in term {term}', { term }),
 } as const;
 
 function withDiskState(state: StructuredMessage, { disk, member }: MemberProcess): StructuredMessage {
   if (member === null) return state;
-  if (disk.stalled) return msg('waiting/disk-stalled', '{state}; its disk completes no sync', { state });
+  if (disk.stalled) return msg('waiting/disk-stalled', '{state}; its disk is stalled', { state });
   const { syncMinNs, syncMeanNs } = disk.latency;
   const usual = defaultDiskLatency.syncMinNs + defaultDiskLatency.syncMeanNs;
-  // Ten times as slow as usual may be what everybody waits for.
+  // A disk that is ten times slower than the default may be the bottleneck.
   if (syncMinNs + syncMeanNs < 10 * usual) return state;
-  return msg('waiting/disk-slow', '{state}; a sync of its disk takes {syncMs} ms on average', {
+  return msg('waiting/disk-slow', '{state}; a sync on its disk takes {syncMs} ms on average', {
     state,
     syncMs: Math.round((syncMinNs + syncMeanNs) / nsPerMs),
   });
@@ -313,42 +316,47 @@ function linkName(from: number, to: number): string {
 }
 
 function names(members: readonly number[]): MessageField {
-  return members.length === 0 ? msg('waiting/nobody', 'nobody') : members.map((member) => `n${member}`);
+  return members.length === 0 ? msg('waiting/no-members', 'no member') : members.map((member) => `n${member}`);
 }
 
-// --- what must happen in time
+// --- deadlines
 
-/** What somebody owes as long as the words stay the same. */
-interface Duty {
+/**
+ * A liveness property: an obligation must not stay pending, with an unchanged description, for `withinMs`.
+ */
+interface LivenessRule {
   readonly withinMs: number;
-  /** Who owes it now, though nothing stands in the way: what is wrong, in words that change with any progress. */
-  readonly owed: (trouble: Trouble) => readonly Overdue[];
+  /**
+   * Returns the obligations that are pending although no fault blocks them. A description's fields must
+   * change with any progress.
+   */
+  readonly pending: (health: ClusterHealth) => readonly Overdue[];
 }
 
-const lookEveryNs = 100 * nsPerMs;
-/** Whoever syncs more slowly than this on average is excused. */
+const pollIntervalNs = 100 * nsPerMs;
+/** A member whose syncs take longer than this on average is exempt from deadlines. */
 const slowSyncNs = 10 * nsPerMs;
 
-const duties: readonly Duty[] = [
+const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 3500,
-    owed: (trouble) =>
-      trouble.leaders
-        .filter((leader) => trouble.isDeafened(leader))
+    pending: (health) =>
+      health.leaders
+        .filter((leader) => health.isCutOffFromQuorum(leader))
         .map(
           ({ number, member }) =>
             (context) =>
               msg(
                 'liveness/leader-without-quorum',
-                'for {seconds} s {member} leads term {term}, and hears no quorum',
+                'for {seconds} s, {member} has stayed leader of term {term} without contact with a quorum',
                 { ...context, member: `n${number}`, term: member?.term ?? null },
               ),
         ),
   },
   {
     withinMs: 3500,
-    owed: (trouble) =>
-      trouble.leaders.flatMap(({ number, member }) => {
+    pending: (health) =>
+      health.leaders.flatMap(({ number, member }) => {
         const to = member?.transferee ?? 0;
         return to === 0
           ? []
@@ -356,7 +364,7 @@ const duties: readonly Duty[] = [
               (context) =>
                 msg(
                   'liveness/transfer-stuck',
-                  'for {seconds} s {member} hands over to {to}, and takes no writes meanwhile',
+                  'for {seconds} s, {member} has been transferring leadership to {to} and accepting no writes',
                   { ...context, member: `n${number}`, to: `n${to}` },
                 ),
             ];
@@ -364,132 +372,133 @@ const duties: readonly Duty[] = [
   },
   {
     withinMs: 10_000,
-    owed: (trouble) =>
-      trouble.somebodyLeads || !trouble.hasQuorum
+    pending: (health) =>
+      health.hasLeader || !health.hasQuorum
         ? []
         : [
             (context) =>
-              msg('liveness/no-leader', 'for {seconds} s nobody leads, and a quorum is well', context),
+              msg('liveness/no-leader', 'for {seconds} s, there has been no leader although a quorum is healthy', context),
           ],
   },
   {
     withinMs: 10_000,
-    owed: (trouble) =>
-      trouble.well
+    pending: (health) =>
+      health.healthy
         .filter(({ member }) => member !== null && member.appliedIndex < member.commitIndex)
         .map(
           ({ number, member }) =>
             (context) =>
               msg(
                 'liveness/apply-stuck',
-                'for {seconds} s {member} has applied {appliedIndex} entries, and more are committed',
+                'for {seconds} s, {member} has stayed at applied index {appliedIndex} although more entries are committed',
                 { ...context, member: `n${number}`, appliedIndex: member?.appliedIndex ?? null },
               ),
         ),
   },
   {
-    // In small steps with long pauses, as some runs draw them.
+    // Some knobs make a compaction run in small batches with long pauses.
     withinMs: 30_000,
-    owed: (trouble) =>
-      trouble.well
+    pending: (health) =>
+      health.healthy
         .filter(({ member }) => member?.store?.compacting === true)
         .map(
           ({ number, member }) =>
             (context) =>
               msg(
                 'liveness/compaction-stuck',
-                'for {seconds} s {member} has not ended the compaction at revision {compactRevision}',
+                'for {seconds} s, {member} has not finished the compaction at revision {compactRevision}',
                 { ...context, member: `n${number}`, compactRevision: member?.store?.compactRevision ?? null },
               ),
         ),
   },
   {
     withinMs: 10_000,
-    owed: (trouble) =>
-      trouble.followed.map(
+    pending: (health) =>
+      health.laggingFollowers.map(
         ({ number, member }) =>
           (context) =>
             msg(
               'liveness/commit-stuck',
-              'for {seconds} s {member} knows {commitIndex} entries to be committed, and its leader knows more',
+              'for {seconds} s, {member} has stayed at commit index {commitIndex} although its leader is ahead',
               { ...context, member: `n${number}`, commitIndex: member?.commitIndex ?? null },
             ),
       ),
   },
   {
-    // It is said again only every 7 s, and each trouble may lose it.
+    // A member retries publishing only every 7 s, and any fault can drop an attempt.
     withinMs: 16_000,
-    owed: ({ well, calmFromNs, cluster }) =>
-      (calmFromNs <= cluster.world.scheduler.nowNs ? well : [])
+    pending: ({ healthy, stableSinceNs, cluster }) =>
+      (stableSinceNs <= cluster.world.scheduler.nowNs ? healthy : [])
         .filter(({ config, member }) => member?.state?.membership.get(config.id)?.clientUrls.length === 0)
         .map(
           ({ number }) =>
             (context) =>
-              msg('liveness/name-unpublished', 'for {seconds} s {member} has not told the others its name', {
+              msg('liveness/name-unpublished', 'for {seconds} s, {member} has not published its name to the cluster', {
                 ...context,
                 member: `n${number}`,
               }),
         ),
   },
-  // Followers tell each other nothing by themselves, and would refuse every change of the members.
+  // Raft sends nothing between followers. Without link heartbeats they would reject every membership change
+  // as unhealthy.
   {
     withinMs: 1000,
-    owed: ({ well, calmFromNs, cluster: { world } }) =>
-      (calmFromNs <= world.scheduler.nowNs ? well : []).flatMap(({ number, hearing }) =>
-        well
-          .filter((other) => other.number !== number && hearing.isSilent(other.number))
+    pending: ({ healthy, stableSinceNs, cluster: { world } }) =>
+      (stableSinceNs <= world.scheduler.nowNs ? healthy : []).flatMap(({ number, peerActivity }) =>
+        healthy
+          .filter((other) => other.number !== number && peerActivity.isSilent(other.number))
           .map(
             (other) => (context) =>
               msg(
                 'liveness/peer-silent',
-                'for {seconds} s {member} hears nothing of {peer}, and all is well',
+                'for {seconds} s, {member} has received nothing from {peer} although no fault is active',
                 { ...context, member: `n${number}`, peer: `n${other.number}` },
               ),
           ),
       ),
   },
-  // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
-  { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
-  // As in etcd, one that a change of users or roles overtakes is refused, or an alarm.
+  // A leader looks for expired leases every 500 ms, and proposes a lost revoke again after 3 s.
+  { withinMs: 10_000, pending: (health) => (health.hasQuorum ? unrevoked(health, 0) : []) },
+  // As in etcd, a revoke is rejected if an auth change or an alarm overtakes it.
   {
     withinMs: 700,
-    owed: (trouble) =>
+    pending: (health) =>
       unrevoked(
-        trouble,
-        Math.max(trouble.calmFromNs, trouble.authMovedNs, trouble.cluster.world.alarmsMovedNs),
+        health,
+        Math.max(health.stableSinceNs, health.authChangedNs, health.cluster.world.alarmsChangedNs),
       ),
   },
   {
     withinMs: 300,
-    owed: ({ well, cluster }) =>
-      well
+    pending: ({ healthy, cluster }) =>
+      healthy
         .filter(({ member }) => member?.role !== 'leader' && member?.state?.lessor.isPrimary === true)
-        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + pollIntervalNs)
         .map(
           ({ number }) =>
             (context) =>
               msg(
                 'liveness/follower-expires-leases',
-                'for {seconds} s {member} does not lead, and lets leases run out',
+                'for {seconds} s, {member} has been expiring leases although it is not the leader',
                 { ...context, member: `n${number}` },
               ),
         ),
   },
   {
-    // Less than a lost read takes to be asked again.
+    // Shorter than the retry interval of a lost read.
     withinMs: 300,
-    owed: (trouble) =>
-      trouble.well.flatMap(({ number, openRequests }) => {
-        for (const { envelope, cameNs } of openRequests.values()) {
-          // A read that was lost is asked again, so it is owed whenever it came.
-          const fromNs = envelope.request.kind === 'range' ? trouble.cluster.world.scheduler.nowNs : cameNs;
-          if (fromNs < trouble.calmFromNs || !isPrompt(envelope.request, trouble)) continue;
+    pending: (health) =>
+      health.healthy.flatMap(({ number, openRequests }) => {
+        for (const { envelope, arrivedNs } of openRequests.values()) {
+          // Members retry lost reads, so a read must complete even if it arrived during a fault.
+          const fromNs = envelope.request.kind === 'range' ? health.cluster.world.scheduler.nowNs : arrivedNs;
+          if (fromNs < health.stableSinceNs || !isPrompt(envelope.request, health)) continue;
           const what = envelope.request.kind.replaceAll('_', ' ');
           return [
             (context) =>
               msg(
                 'liveness/request-unanswered',
-                'for {seconds} s {member} leaves the {request} of call {operation} unanswered, and all is well',
+                'for {seconds} s, {member} has not responded to the {request} of call {operation} although no fault is active',
                 { ...context, member: `n${number}`, request: what, operation: envelope.operation },
               ),
           ];
@@ -499,81 +508,82 @@ const duties: readonly Duty[] = [
   },
   {
     withinMs: 300,
-    owed: ({ well, cluster }) =>
-      well
+    pending: ({ healthy, cluster }) =>
+      healthy
         .filter(({ unproposed, openRequests }) => unproposed !== null && openRequests.has(unproposed))
-        // Nothing is sent to a leader that was removed.
+        // A member sends nothing to a leader that was removed.
         .filter(({ member }) => member?.leader !== 0 && member?.state?.membership.removed().length === 0)
-        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + pollIntervalNs)
         .map(
           ({ number }) =>
             (context) =>
               msg(
                 'liveness/proposal-stuck',
-                'for {seconds} s {member} knows a leader, and does not propose the put that has waited for one',
+                'for {seconds} s, {member} has known a leader but has not proposed the put that was waiting for one',
                 { ...context, member: `n${number}` },
               ),
         ),
   },
   {
     withinMs: 500,
-    owed: ({ cluster }) =>
-      cluster.processes.flatMap((each) => forgotten(each, cluster.world.scheduler.nowNs)),
+    pending: ({ cluster }) =>
+      cluster.processes.flatMap((each) => missedTimeouts(each, cluster.world.scheduler.nowNs)),
   },
   {
     withinMs: 500,
-    owed: ({ leaders, well, cluster }) =>
+    pending: ({ leaders, healthy, cluster }) =>
       leaders
-        .filter((leader) => well.includes(leader) && (leader.member?.configuration?.voters.length ?? 0) > 1)
-        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .filter((leader) => healthy.includes(leader) && (leader.member?.configuration?.voters.length ?? 0) > 1)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + pollIntervalNs)
         .map(
-          ({ number, beatNs }) =>
+          ({ number, heartbeatSentNs }) =>
             (context) =>
               msg(
                 'liveness/no-heartbeat',
-                'for {seconds} s {member} leads, and has sent no heartbeat since {sinceNs}',
-                { ...context, member: `n${number}`, sinceNs: Math.max(0, beatNs) },
+                'for {seconds} s, the leader {member} has sent no heartbeat (the last was at {sinceNs})',
+                { ...context, member: `n${number}`, sinceNs: Math.max(0, heartbeatSentNs) },
               ),
         ),
   },
   {
     withinMs: 700,
-    owed: ({ cluster, calmFromNs }) =>
+    pending: ({ cluster, stableSinceNs }) =>
       cluster.clients.flatMap((client) =>
         client
-          .unrenewed(calmFromNs)
+          .unrenewed(stableSinceNs)
           .map(
             (lease) => (context) =>
               msg(
                 'liveness/lease-not-renewed',
-                'for {seconds} s {client} keeps lease {lease}, and does not renew it',
+                'for {seconds} s, {client} has been late in renewing lease {lease}',
                 { ...context, client: `c${client.number}`, lease: String(lease) },
               ),
           ),
       ),
   },
-  // After a time in which a stream that broke is opened anew.
-  { withinMs: 4000, owed: unnotified },
+  // Long enough for a client to reopen a broken stream.
+  { withinMs: 4000, pending: unnotified },
   {
-    // A client that is refused again and again is without a stream at most looks, but never at the same one.
+    // A client that is rejected repeatedly has no stream at most polls. Its stream id keeps changing, which
+    // counts as progress.
     withinMs: 500,
-    owed: ({ cluster }) =>
-      cluster.clients.flatMap(({ number, unaskedWatch, lastStream }) =>
-        unaskedWatch === undefined
+    pending: ({ cluster }) =>
+      cluster.clients.flatMap(({ number, unresumedWatch, lastStream }) =>
+        unresumedWatch === undefined
           ? []
           : [
               (context) =>
                 msg(
                   'liveness/watch-not-resumed',
-                  'for {seconds} s {client} asks nobody for watch {watch} (its last stream: {lastStream})',
-                  { ...context, client: `c${number}`, watch: unaskedWatch.id, lastStream },
+                  'for {seconds} s, {client} has not tried to resume watch {watch} (last stream: {lastStream})',
+                  { ...context, client: `c${number}`, watch: unresumedWatch.id, lastStream },
                 ),
             ],
       ),
   },
   {
     withinMs: 300,
-    owed: ({ cluster }) =>
+    pending: ({ cluster }) =>
       cluster.clients
         .filter(({ isOverdue }) => isOverdue)
         .map(
@@ -581,22 +591,25 @@ const duties: readonly Duty[] = [
             (context) =>
               msg(
                 'liveness/client-timeout-missed',
-                'for {seconds} s {client} waits on, though its time is up',
+                'for {seconds} s, {client} has kept waiting after its timeout',
                 { ...context, client: `c${number}` },
               ),
         ),
   },
 ];
 
-/** Whatever goes wrong, who runs answers a request when its time is over. Only work on its own disk may take longer, while that goes on. */
-function forgotten(
+/**
+ * Whatever the faults, a running member must respond to a request when it times out. Only a compaction or
+ * defragmentation may take longer, while it is in progress.
+ */
+function missedTimeouts(
   { number, serves, clock, config, disk, member, openRequests, openV2Calls }: MemberProcess,
   nowNs: number,
 ): Overdue[] {
   if (!serves || !clock.isTrue) return [];
   const lateNs = nowNs - config.requestTimeoutMs * nsPerMs;
-  for (const { cameNs, envelope } of openRequests.values()) {
-    if (cameNs > lateNs) break;
+  for (const { arrivedNs, envelope } of openRequests.values()) {
+    if (arrivedNs > lateNs) break;
     const { kind } = envelope.request;
     const isAtWork =
       kind === 'compact' ? member?.store?.compacting === true : kind === 'defragment' && disk.busyUntilNs > 0;
@@ -605,28 +618,31 @@ function forgotten(
         (context) =>
           msg(
             'liveness/timeout-missed',
-            'for {seconds} s {member} leaves call {operation} unanswered, and its time is over',
+            'for {seconds} s, {member} has not responded to call {operation} after its timeout',
             { ...context, member: `n${number}`, operation: envelope.operation },
           ),
       ];
   }
   const [oldest] = openV2Calls.values();
-  return oldest === undefined || oldest.cameNs > lateNs
+  return oldest === undefined || oldest.arrivedNs > lateNs
     ? []
     : [
         (context) =>
           msg(
             'liveness/v2-timeout-missed',
-            'for {seconds} s {member} leaves v2 call {call} unanswered, and its time is over',
+            'for {seconds} s, {member} has not responded to v2 call {call} after its timeout',
             { ...context, member: `n${number}`, call: oldest.call },
           ),
       ];
 }
 
-/** Watches that have asked to hear of the revision when nothing happens, and have heard nothing for more than two intervals of calm. */
-function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Trouble): Overdue[] {
+/**
+ * Returns the watches that requested progress notifications but have received nothing for three fault-free
+ * intervals.
+ */
+function unnotified({ cluster: { clients, world }, stableSinceNs, laggedNs }: ClusterHealth): Overdue[] {
   const fromNs = world.scheduler.nowNs - 3 * world.knob('watchProgressIntervalMs') * nsPerMs;
-  if (Math.max(calmFromNs, laggedNs) > fromNs) return [];
+  if (Math.max(stableSinceNs, laggedNs) > fromNs) return [];
   return clients
     .flatMap(({ openWatches, isDeaf, takeEveryMs }) => (isDeaf || takeEveryMs > 0 ? [] : openWatches))
     .flatMap(({ id, client, request, responses }) => {
@@ -637,7 +653,7 @@ function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Troub
             (context) =>
               msg(
                 'liveness/no-progress-notification',
-                'for {seconds} s watch {watch} of {client} is told of no progress after its {responses} answers',
+                'for {seconds} s, watch {watch} of {client} has had no progress notification after its {responses} responses',
                 { ...context, watch: id, client: client ?? null, responses: responses.length },
               ),
           ]
@@ -645,19 +661,25 @@ function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Troub
     });
 }
 
-/** A watch that was resumed behind the newest revision lies in the future, and is told of no progress before the next write. */
+/**
+ * Whether a watcher starts at the next revision. It is in the future, so it gets no progress notification
+ * before the next write.
+ */
 function awaitsNext({ watches, store }: MemberState): boolean {
   for (const { startRevision } of watches.watchers())
     if (startRevision === store.currentRevision + 1) return true;
   return false;
 }
 
-/** The lease that a leader should revoke next, if it ran out after `fromNs`. Not while that would be dropped or refused. */
-function unrevoked({ leaders, well }: Trouble, fromNs: number): Overdue[] {
+/**
+ * Returns the lease that each leader should revoke next, if it expired after `fromNs`. A leader whose
+ * proposal would be dropped or rejected is exempt.
+ */
+function unrevoked({ leaders, healthy }: ClusterHealth, fromNs: number): Overdue[] {
   return leaders.flatMap((leader) => {
     const { number, member, clock } = leader;
-    const state = member?.transferee === 0 && well.includes(leader) ? member.state : null;
-    // Not by the lessor's own order and idea of what has run out.
+    const state = member?.transferee === 0 && healthy.includes(leader) ? member.state : null;
+    // Compute expiry here, so that a bug in the lessor's own ordering is caught.
     const overMs = Math.floor(clock.nowNs() / nsPerMs);
     const over = (state === null || state.alarms.has('CORRUPT') ? [] : state.lessor.list()).filter(
       ({ expiryMs }) => expiryMs <= overMs,
@@ -668,7 +690,7 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): Overdue[] {
       (context) =>
         msg(
           'liveness/lease-not-revoked',
-          'for {seconds} s {member} leads term {term}, and lease {lease} has run out',
+          'for {seconds} s, {member}, the leader of term {term}, has not revoked the expired lease {lease}',
           { ...context, member: `n${number}`, term: member?.term ?? null, lease: String(first.id) },
         ),
     ];
@@ -676,12 +698,12 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): Overdue[] {
 }
 
 /**
- * Not what waits for other work (a compaction, a transfer of the lead, the revoke of a lease that has run out), or is dropped while that goes on
- * (a change of the members).
+ * Whether a request must get a prompt response. Exempt are requests that wait for other work (a compaction, a
+ * leadership transfer, the revoke of an expired lease) and membership changes, which can be dropped.
  */
-function isPrompt(request: ClientRequest, { leaders: [leader], authMovedNs, cluster }: Trouble): boolean {
-  // A sign-in begins anew after each change of users or roles.
-  if (request.kind === 'authenticate') return authMovedNs < cluster.world.scheduler.nowNs;
+function isPrompt(request: ClientRequest, { leaders: [leader], authChangedNs, cluster }: ClusterHealth): boolean {
+  // Authentication starts over after every change of users or roles.
+  if (request.kind === 'authenticate') return authChangedNs < cluster.world.scheduler.nowNs;
   if (request.kind === 'lease_keep_alive' && leader !== undefined) {
     const left = leader.member?.state?.lessor.timeToLive(
       request.lease_keep_alive.ID,
@@ -693,161 +715,173 @@ function isPrompt(request: ClientRequest, { leaders: [leader], authMovedNs, clus
   return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_)/.test(request.kind);
 }
 
-/** What was lost before is sent again, and given up, within this time. */
+/** Within this time after a fault, lost messages are resent or given up. */
 const settleNs = 1000 * nsPerMs;
 
-/** Since when nothing has gone wrong: between two looks by the trace, at each of them by the world. */
-class Calm {
+/**
+ * Tracks since when the cluster has been free of faults. Each poll checks the current state, and the trace
+ * since the previous poll.
+ */
+class StabilityTracker {
   private sinceNs = 0;
   private rows = 0;
   private commitIndex = 0;
 
-  /** Returns from when on requests have met no trouble. */
-  look({ world, members, processes }: Cluster, trouble: Trouble): number {
+  /** Returns the time from which on requests have not been affected by any fault. */
+  check({ world, members, processes }: Cluster, health: ClusterHealth): number {
     const { trace, scheduler } = world;
     const kinds = trace.kinds.subarray(this.rows, trace.length);
-    const [leader] = trouble.leaders;
+    const [leader] = health.leaders;
     const keepsUp = ({ member, disk }: MemberProcess): boolean =>
       member?.leader === leader?.number &&
       (member?.appliedIndex ?? 0) >= this.commitIndex &&
-      disk.busyUntilNs < scheduler.nowNs + lookEveryNs;
-    const isCalm =
-      trouble.well.length === members.length &&
+      disk.busyUntilNs < scheduler.nowNs + pollIntervalNs;
+    const isStable =
+      health.healthy.length === members.length &&
       leader?.member?.transferee === 0 &&
-      trouble.well.every(keepsUp) &&
+      health.healthy.every(keepsUp) &&
       world.network.hasParameters(defaultLinks) &&
       ![Kind.fault, Kind.drop, Kind.role].some((kind) => kinds.includes(kind)) &&
-      trouble.isNetworkWell &&
-      processes.every((one) => processes.every((other) => trouble.reach(one.number, other.number)));
-    if (!isCalm) this.sinceNs = scheduler.nowNs;
+      health.isNetworkHealthy &&
+      processes.every((one) => processes.every((other) => health.areConnected(one.number, other.number)));
+    if (!isStable) this.sinceNs = scheduler.nowNs;
     this.rows = trace.length;
     this.commitIndex = leader?.member?.commitIndex ?? 0;
     return this.sinceNs + settleNs;
   }
 }
 
-export class Duties {
-  /** When to look next. */
-  nextNs = lookEveryNs;
+export class LivenessChecker {
+  /** When to poll next. */
+  nextNs = pollIntervalNs;
   private readonly cluster: Cluster;
   private sinceNs = new Map<string, number>();
-  private readonly chores: Chores;
-  private readonly calm = new Calm();
+  private readonly maintenance: MaintenanceChecker;
+  private readonly stability = new StabilityTracker();
   private laggedNs = 0;
   private authRevision = 0;
-  private authMovedNs = 0;
+  private authChangedNs = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
-    this.chores = new Chores(cluster);
+    this.maintenance = new MaintenanceChecker(cluster);
   }
 
-  look(nowNs: number): void {
-    this.nextNs = nowNs + lookEveryNs;
+  check(nowNs: number): void {
+    this.nextNs = nowNs + pollIntervalNs;
     const { invariants } = this.cluster.world;
-    invariants.looked.duties++;
-    const trouble = new Trouble(this.cluster);
-    trouble.calmFromNs = this.cluster.world.calmFromNs = this.calm.look(this.cluster, trouble);
-    if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
-    this.looksAtLeases(trouble.leaders, nowNs);
+    invariants.checkCounts.liveness++;
+    const health = new ClusterHealth(this.cluster);
+    health.stableSinceNs = this.cluster.world.stableSinceNs = this.stability.check(this.cluster, health);
+    if (nowNs >= this.maintenance.nextNs) this.maintenance.check(nowNs, health.healthy);
+    this.checkLeaseDeadlines(health.leaders, nowNs);
     for (const { number, member } of this.cluster.processes) {
       const state = member?.state ?? null;
       if (state === null) continue;
-      invariants.audit.lookAtOrder(number, state);
-      if (state.auth.revision > this.authRevision) this.authMovedNs = nowNs;
+      invariants.audit.checkDataStructures(number, state);
+      if (state.auth.revision > this.authRevision) this.authChangedNs = nowNs;
       this.authRevision = Math.max(this.authRevision, state.auth.revision);
       if (state.watches.unsyncedCount + state.watches.victimCount > 0 || awaitsNext(state))
         this.laggedNs = nowNs;
     }
-    trouble.laggedNs = this.laggedNs;
-    trouble.authMovedNs = this.authMovedNs;
+    health.laggedNs = this.laggedNs;
+    health.authChangedNs = this.authChangedNs;
     const before = this.sinceNs;
     this.sinceNs = new Map();
-    for (const { withinMs, owed } of duties) {
-      for (const words of owed(trouble)) {
-        const description = words({ seconds: withinMs / 1000 });
+    for (const { withinMs, pending } of livenessRules) {
+      for (const describe of pending(health)) {
+        const description = describe({ seconds: withinMs / 1000 });
         const key = obligationKey(description);
         const since = before.get(key) ?? nowNs;
         this.sinceNs.set(key, since);
         if (nowNs - since < withinMs * nsPerMs) continue;
         this.sinceNs.set(key, Infinity);
-        invariants.violate('duties', description, []);
+        invariants.violate('liveness', description, []);
       }
     }
   }
 
-  /** A lease that would end too soon is mostly renewed before anybody sees it. */
-  private looksAtLeases(leaders: readonly MemberProcess[], nowNs: number): void {
+  /**
+   * Checks the leaders' lease deadlines directly. A deadline that is too early is usually renewed before a
+   * client can notice.
+   */
+  private checkLeaseDeadlines(leaders: readonly MemberProcess[], nowNs: number): void {
     const { processes, world } = this.cluster;
     if (!processes.every(({ clock }) => clock.isTrue)) return;
     for (const { number, member } of leaders) {
       const lessor = member?.state?.lessor;
       if (lessor?.isPrimary === true)
-        world.invariants.conduct.onLeaseTimes(number, member?.term ?? 0, lessor.list(), nowNs);
+        world.invariants.ordering.onLeaseTimes(number, member?.term ?? 0, lessor.list(), nowNs);
     }
   }
 }
 
-/** What a member does unasked. */
-interface Chore {
-  /** How long it may wait by its own settings. */
+/** A background task that a member must run on its own. */
+interface MaintenanceTask {
+  /** How long the member's settings allow the task to be delayed. */
   readonly waitsMs: (config: MemberConfig) => number;
-  /** What is undone, in words that change with any progress; null: nothing. `hasApplied`: since the last look. */
-  readonly undone: (
+  /**
+   * Describes the pending work, or returns null. The description's fields must change with any progress.
+   * `hasApplied` is whether the member has applied entries since the last poll.
+   */
+  readonly pendingWork: (
     process: MemberProcess,
     hasApplied: boolean,
   ) => PendingMessage<'seconds' | 'member'> | null;
 }
 
-const choresEveryNs = 1000 * nsPerMs;
-/** For the work itself, and for what stood in the way between two looks. */
-const choreGraceMs = 4000;
+const maintenancePollIntervalNs = 1000 * nsPerMs;
+/** Extra time for the work itself, and for faults that came and went between two polls. */
+const maintenanceGraceMs = 4000;
 
-/** The last number in the name of a log file or snapshot. Not by core's own readers: a file that they overlook is what stays for ever. */
+/**
+ * Parses the index in the name of a WAL segment or snapshot. This avoids core's own parsers, because a file
+ * that they overlook would never be purged.
+ */
 function indexIn(name: string): number {
   const [digits] = /[\da-f]{16}(?=\.)/.exec(name) ?? [];
   return digits === undefined ? Infinity : Number.parseInt(digits, 16);
 }
 
-const chores: readonly Chore[] = [
+const maintenance: readonly MaintenanceTask[] = [
   {
     waitsMs: (config) => config.batchIntervalMs,
-    undone: ({ member, syncsDone }) =>
+    pendingWork: ({ member, syncsDone }) =>
       (member?.state?.backend.pendingOperations ?? 0) === 0
         ? null
         : (context) =>
             msg(
               'maintenance/backend-not-committed',
-              "for {seconds} s {member} keeps changes from its backend's file, which has had {syncs} syncs",
+              'for {seconds} s, {member} has not committed its pending backend changes (syncs so far: {syncs})',
               { ...context, syncs: syncsDone.backend },
             ),
   },
   {
     waitsMs: () => 0,
-    // It is after an entry that a member asks whether one is due.
-    undone: ({ member, snapshotIndex, config }, hasApplied) =>
+    // A member checks whether a snapshot is due only after applying an entry.
+    pendingWork: ({ member, snapshotIndex, config }, hasApplied) =>
       hasApplied && (member?.appliedIndex ?? 0) - snapshotIndex > config.snapshotCount
         ? (context) =>
             msg(
               'maintenance/snapshot-overdue',
-              'for {seconds} s {member} is more than {snapshotCount} entries past its snapshot at entry {snapshotIndex}',
+              'for {seconds} s, {member} has been more than {snapshotCount} entries past its snapshot at entry {snapshotIndex}',
               { ...context, snapshotCount: config.snapshotCount, snapshotIndex },
             )
         : null,
   },
   {
     waitsMs: (config) => config.purgeIntervalMs,
-    undone({ disk, snapshotIndex, config }) {
+    pendingWork({ disk, snapshotIndex, config }) {
       const files =
         snapshotIndex === 0 ? [] : disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
-      // A file is of no use when the next one, too, begins before the snapshot.
+      // A segment is obsolete if the next segment also begins before the snapshot.
       const isOld = (name: string): boolean => indexIn(name) < snapshotIndex;
       const isSpare = files.length > Math.max(1, config.walFilesKept) && files.slice(0, 2).every(isOld);
       return isSpare
         ? (context) =>
             msg(
               'maintenance/wal-not-purged',
-              'for {seconds} s {member} keeps the log file {file}, which nothing needs',
+              'for {seconds} s, {member} has not purged the obsolete WAL segment {file}',
               { ...context, file: files[0] ?? null },
             )
         : null;
@@ -855,7 +889,7 @@ const chores: readonly Chore[] = [
   },
   {
     waitsMs: (config) => config.purgeIntervalMs,
-    undone({ disk, snapshotIndex, config }) {
+    pendingWork({ disk, snapshotIndex, config }) {
       const files = disk.list(snapDirectory).filter((name) => name.endsWith('.snap'));
       const isOld = indexIn(files[0] ?? '') < snapshotIndex;
       const isSpare = files.length > config.snapshotFilesKept && isOld;
@@ -863,7 +897,7 @@ const chores: readonly Chore[] = [
         ? (context) =>
             msg(
               'maintenance/snapshot-not-purged',
-              'for {seconds} s {member} keeps the snapshot {file}, which nothing needs',
+              'for {seconds} s, {member} has not purged the obsolete snapshot {file}',
               { ...context, file: files[0] ?? null },
             )
         : null;
@@ -871,7 +905,7 @@ const chores: readonly Chore[] = [
   },
   {
     waitsMs: (config) => config.purgeIntervalMs,
-    undone({ disk, member }) {
+    pendingWork({ disk, member }) {
       const isOld = (name: string): boolean =>
         name.endsWith('.snap.db') && indexIn(name) < (member?.appliedIndex ?? 0);
       const old = disk.list(snapDirectory).find(isOld);
@@ -880,14 +914,14 @@ const chores: readonly Chore[] = [
         : (context) =>
             msg(
               'maintenance/snapshot-not-purged',
-              'for {seconds} s {member} keeps the snapshot {file}, which nothing needs',
+              'for {seconds} s, {member} has not purged the obsolete snapshot {file}',
               { ...context, file: old },
             );
     },
   },
   {
     waitsMs: () => 0,
-    undone({ disk }) {
+    pendingWork({ disk }) {
       const left = disk.busyUntilNs > 0 ? [] : disk.list(snapDirectory);
       const name = left.find((each) => each.includes('.tmp'));
       return name === undefined
@@ -895,30 +929,30 @@ const chores: readonly Chore[] = [
         : (context) =>
             msg(
               'maintenance/temporary-file-kept',
-              'for {seconds} s {member} keeps the half-made file {file}',
+              'for {seconds} s, {member} has not removed the temporary file {file}',
               { ...context, file: name },
             );
     },
   },
   {
     waitsMs: (config) => config.corruptCheckMs,
-    undone({ number, member, config, hashesAsked }) {
-      const isOwed = config.corruptCheckMs > 0 && member?.role === 'leader';
-      const others = isOwed ? (member.configuration?.voters ?? []).filter((each) => each !== number) : [];
+    pendingWork({ number, member, config, hashRequestCounts }) {
+      const isRequired = config.corruptCheckMs > 0 && member?.role === 'leader';
+      const others = isRequired ? (member.configuration?.voters ?? []).filter((each) => each !== number) : [];
       if (others.length === 0) return null;
-      const counts = others.map((each) => hashesAsked[each] ?? 0);
+      const counts = others.map((each) => hashRequestCounts[each] ?? 0);
       return (context) =>
         msg(
           'maintenance/corruption-check-overdue',
-          'for {seconds} s {member} has not compared its data with those of {others} (so far: {counts} times)',
+          'for {seconds} s, {member} has not run the corruption check against {others} (checks so far: {counts})',
           { ...context, others: names(others), counts },
         );
     },
   },
 ];
 
-class Chores {
-  nextNs = choresEveryNs;
+class MaintenanceChecker {
+  nextNs = maintenancePollIntervalNs;
   private readonly cluster: Cluster;
   private sinceNs = new Map<string, number>();
   private readonly appliedIndexes: number[] = [];
@@ -927,54 +961,57 @@ class Chores {
     this.cluster = cluster;
   }
 
-  look(nowNs: number, well: readonly MemberProcess[]): void {
-    this.nextNs = nowNs + choresEveryNs;
+  check(nowNs: number, healthy: readonly MemberProcess[]): void {
+    this.nextNs = nowNs + maintenancePollIntervalNs;
     const { invariants } = this.cluster.world;
     const before = this.sinceNs;
     this.sinceNs = new Map();
-    for (const process of well) {
+    for (const process of healthy) {
       const { number, member, incarnation, disk, config } = process;
-      // A disk that is fast again may still be at a sync of its slow days; one that did wrong may hold any files.
-      if (member === null || disk.busyUntilNs > nowNs + lookEveryNs || disk.faultsHit > 0) continue;
-      invariants.looked.housekeeping++;
-      invariants.audit.look(member, config, process.tokenHolders);
+      // Skip a disk that is still finishing a slow sync, and one on which a fault took effect, which may hold
+      // any files.
+      if (member === null || disk.busyUntilNs > nowNs + pollIntervalNs || disk.faultsHit > 0) continue;
+      invariants.checkCounts.maintenance++;
+      invariants.audit.check(member, config, process.tokenHolders);
       const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
       this.appliedIndexes[number] = member.appliedIndex;
-      for (const { waitsMs, undone } of chores) {
-        const words = undone(process, hasApplied);
-        if (words === null) continue;
-        const withinMs = waitsMs(config) + choreGraceMs;
-        const description = words({ seconds: withinMs / 1000, member: `n${number}` });
+      for (const { waitsMs, pendingWork } of maintenance) {
+        const describe = pendingWork(process, hasApplied); if (describe === null) continue;
+        const withinMs = waitsMs(config) + maintenanceGraceMs;
+        const description = describe({ seconds: withinMs / 1000, member: `n${number}` });
         const key = `${incarnation} ${obligationKey(description)}`;
         const since = before.get(key) ?? nowNs;
         const isLate = nowNs - since >= withinMs * nsPerMs;
         this.sinceNs.set(key, isLate ? Infinity : since);
-        if (isLate) invariants.violate('housekeeping', description, [number]);
+        if (isLate) invariants.violate('maintenance', description, [number]);
       }
     }
   }
 }
 
-/** What stands in somebody's way now. Whoever is not known to be well is excused. */
-class Trouble {
+/**
+ * The faults that could block progress at one poll. A member that is not known to be healthy is exempt from
+ * deadlines.
+ */
+class ClusterHealth {
   readonly leaders: readonly MemberProcess[];
-  /** Members that run, on a usual disk and a right clock. */
-  readonly well: readonly MemberProcess[];
-  /** What has come since then has met no trouble. */
-  calmFromNs = Infinity;
-  /** When a watcher of any member last lagged, or had not begun. */
+  /** The members that are running with a healthy disk and an accurate clock. */
+  readonly healthy: readonly MemberProcess[];
+  /** Requests that arrived since this time have not been affected by any fault. */
+  stableSinceNs = Infinity;
+  /** When a watcher on any member last lagged, or was waiting for a future revision. */
   laggedNs = 0;
-  /** When users or roles were last seen to have changed. */
-  authMovedNs = 0;
-  /** Links are as on a good network. */
-  readonly isNetworkWell: boolean;
+  /** When a change of users or roles was last observed. */
+  authChangedNs = 0;
+  /** Whether all links have their fault-free parameters and none is clogged. */
+  readonly isNetworkHealthy: boolean;
   readonly cluster: Cluster;
   private readonly voters: readonly number[];
 
   constructor(cluster: Cluster) {
     const { network, scheduler } = cluster.world;
     this.cluster = cluster;
-    this.isNetworkWell =
+    this.isNetworkHealthy =
       network.hasParameters(cluster.world.shared.links) &&
       !network.hasOwnSettings() &&
       !network.isClogged(scheduler.nowNs);
@@ -984,7 +1021,7 @@ class Trouble {
         member?.role === 'leader' && !member.isStopping && !paused && clock.isTrue,
     );
     const { members } = cluster;
-    this.well = cluster.processes.filter(({ number, serves, clock, disk }) => {
+    this.healthy = cluster.processes.filter(({ number, serves, clock, disk }) => {
       const { syncMinNs, syncMeanNs } = disk.latency;
       const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled;
       const isGood = isFast && isFaultless(disk.faults);
@@ -992,7 +1029,7 @@ class Trouble {
     });
   }
 
-  get somebodyLeads(): boolean {
+  get hasLeader(): boolean {
     return this.cluster.processes.some(({ member }) => member?.role === 'leader');
   }
 
@@ -1000,46 +1037,49 @@ class Trouble {
     return this.cluster.processes[member - 1];
   }
 
-  /** No quorum's answers can reach it. It may still take old ones that are repeated for new. */
-  isDeafened({ number, member, answeredNs }: MemberProcess): boolean {
+  /**
+   * Whether the leader cannot receive responses from a quorum. It may still be receiving replayed old
+   * responses.
+   */
+  isCutOffFromQuorum({ number, member, followerResponseNs }: MemberProcess): boolean {
     const { network, scheduler } = this.cluster.world;
-    if (scheduler.nowNs - answeredNs <= 2 * lookEveryNs) return false;
+    if (scheduler.nowNs - followerResponseNs <= 2 * pollIntervalNs) return false;
     const config = member?.configuration ?? null;
     if (config === null || config.outgoing.length > 0) return false;
-    const heard = config.voters.filter((voter) => {
+    const reachable = config.voters.filter((voter) => {
       const other = this.process(voter);
       if (voter === number || other === undefined) return voter === number;
-      const mayAnswer = [MessageType.appResp, MessageType.heartbeatResp].some((type) =>
+      const canRespond = [MessageType.appResp, MessageType.heartbeatResp].some((type) =>
         network.isOpen(voter, number, type),
       );
-      return other.isUp && !other.paused && mayAnswer;
+      return other.isUp && !other.paused && canRespond;
     });
-    return heard.length * 2 <= config.voters.length;
+    return reachable.length * 2 <= config.voters.length;
   }
 
-  reach(one: number, other: number): boolean {
+  areConnected(one: number, other: number): boolean {
     const { network } = this.cluster.world;
     return !network.isDisturbed(one, other) && !network.isDisturbed(other, one);
   }
 
-  /** A quorum of voters is well, and each of them reaches every member that runs. */
+  /** Whether a quorum of voters is healthy and each of them can reach every running member. */
   get hasQuorum(): boolean {
-    if (!this.isNetworkWell) return false;
+    if (!this.isNetworkHealthy) return false;
     const running = this.cluster.processes.filter(({ isUp }) => isUp);
-    const well = this.well.filter(
+    const healthy = this.healthy.filter(
       ({ number }) =>
-        this.voters.includes(number) && running.every((other) => this.reach(number, other.number)),
+        this.voters.includes(number) && running.every((other) => this.areConnected(number, other.number)),
     );
-    return well.length * 2 > this.voters.length;
+    return healthy.length * 2 > this.voters.length;
   }
 
-  /** Members that reach their leader, both well, and are behind it. */
-  get followed(): readonly MemberProcess[] {
-    if (!this.isNetworkWell) return [];
-    return this.well.filter(({ number, member }) => {
+  /** The healthy followers that lag behind a healthy leader that they can reach. */
+  get laggingFollowers(): readonly MemberProcess[] {
+    if (!this.isNetworkHealthy) return [];
+    return this.healthy.filter(({ number, member }) => {
       const leader = this.leaders.find((each) => each.number === member?.leader);
-      if (leader === undefined || member === null || !this.well.includes(leader)) return false;
-      return this.reach(number, leader.number) && member.commitIndex < (leader.member?.commitIndex ?? 0);
+      if (leader === undefined || member === null || !this.healthy.includes(leader)) return false;
+      return this.areConnected(number, leader.number) && member.commitIndex < (leader.member?.commitIndex ?? 0);
     });
   }
 }

@@ -1,4 +1,4 @@
-/** What etcd adds to the nemesis, and how the fault injector reaches a cluster. */
+/** The methods that etcd adds to the nemesis, and the hooks that connect a cluster to the fault injector. */
 import * as z from 'zod';
 import { type BugId, isBugId } from '../../../core/bugs.ts';
 import { failpointSites } from '../../../core/server/config.ts';
@@ -11,7 +11,9 @@ import { etcdFaults } from './faults/index.ts';
 import type { FaultHooks } from '../../run/fault_injector.ts';
 import type { Cluster } from './cluster.ts';
 
-/** The methods that the nemesis has in a scenario with etcd. Aiming one at another machine throws UsageError. */
+/**
+ * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
+ */
 export interface EtcdVerbs extends VerbsOf<typeof etcdFaults> {
   /** A member's commit index. It is 0 while the member is down, and for member 0. */
   commitIndex(member: MachineRef): number;
@@ -20,21 +22,24 @@ export interface EtcdVerbs extends VerbsOf<typeof etcdFaults> {
   /** Gives the member exactly these bugs from its next start on, which models a cluster of mixed versions. */
   version(member: MachineRef, bugs: readonly BugId[]): void;
   /**
-   * Arms a random quarter of each member's failpoints (default: all members). Each fires with probability 1/4 per
-   * pass, as in FoundationDB's buggify. Returns how many were armed.
+   * Arms a random quarter of each member's failpoints (default: all members). Each fires with probability 1/4
+   * per pass, as in FoundationDB's buggify. Returns how many were armed.
    */
   armFailpoints(members?: MachineList): number;
   /** Disarms the failpoints that have not fired (default: of all members). */
   disarmFailpoints(members?: MachineList): void;
-  /** Sends a request to `via` (default: a random member). Returns `ok`, the error's text, or `no answer`. */
+  /**
+   * Sends an administrative request to `via` (default: a random member) and waits. Returns `ok`, the error's
+   * text, or `no response`.
+   */
   admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
-  /** The same without waiting. Returns false if `via` does not accept requests now. */
-  ask(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
+  /** Like `admin`, but does not wait. Returns false if `via` does not accept requests now. */
+  sendAdmin(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
   /** Adds a spare to the cluster and, if that took effect, starts it. Returns the same as `admin`. */
   addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
 }
 
-/** A request to change the cluster is answered within this time, or never. */
+/** How long `admin` waits for the response. */
 const adminTimeoutMs = 8000;
 
 const faultVerbs = verbsOf(etcdFaults);
@@ -44,8 +49,8 @@ const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'))
 /** Connects a cluster to the fault injector. */
 export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
   return {
-    faultContext: cluster.faultSchedule,
-    diskPolicy: cluster.faultSchedule.copies,
+    faultContext: cluster.faultContext,
+    diskPolicy: cluster.faultContext.copies,
     groupView: cluster,
     hasTypedMessages: true,
     verbs: (nemesis) => createVerbs(cluster, nemesis),
@@ -54,7 +59,7 @@ export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
 
 function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
   const { random } = nemesis;
-  const processOf = (member: MachineRef) => cluster.faultSchedule.machine(nemesis.machine(member));
+  const processOf = (member: MachineRef) => cluster.faultContext.machine(nemesis.machine(member));
   const verbs: EtcdVerbs = {
     ...faultVerbs,
     // The fault's record cannot list the sites, because the viewer loads it without the server.
@@ -91,16 +96,16 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
     *admin(request, member, via = random.pick(cluster.members)) {
       const { admin } = cluster.world;
       const call = admin.next;
-      if (!verbs.ask(request, member, via)) return 'no answer';
-      yield* until(() => admin.answer(call) !== null, adminTimeoutMs);
-      return admin.answer(call) ?? 'no answer';
+      if (!verbs.sendAdmin(request, member, via)) return 'no response';
+      yield* until(() => admin.resultOf(call) !== null, adminTimeoutMs);
+      return admin.resultOf(call) ?? 'no response';
     },
-    ask: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
+    sendAdmin: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
     *addMember(member, how = 'addMember') {
       checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
-      const answer = yield* verbs.admin(how, member);
-      if (answer === 'ok' || cluster.members.includes(nemesis.machine(member))) nemesis.restart(member);
-      return answer;
+      const result = yield* verbs.admin(how, member);
+      if (result === 'ok' || cluster.members.includes(nemesis.machine(member))) nemesis.restart(member);
+      return result;
     },
   };
   return verbs;

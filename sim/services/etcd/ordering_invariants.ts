@@ -1,17 +1,24 @@
 /**
- * What nobody may do too early. The cluster may get away with it for years, so it is looked at by itself:
+ * Ordering invariants: actions that must not happen before their precondition holds. A violation can go
+ * unnoticed by clients for years, so each is checked directly. For example:
  *
- *     n3 (leader)   a read comes      heartbeat 7 leaves                          confirms the read: broken. Who answered 6 may have
- *     n1                                            answers heartbeat 6           voted for another leader before the read came
+ *     n3 (leader)   receives a read   sends heartbeat 7               confirms the read
+ *     n1                                                  acks heartbeat 6
  *
- * Likewise: a member stands for election before it has applied a change of the voters; votes while its leader is alive; renews leases long after
- * somebody else was elected; is done with a compaction before all is removed; builds on a log or a snapshot that a power loss could take. A client
- * counts on its lease for longer than it surely lasts, or resumes a watch at the wrong place.
- * What must happen in time is in liveness.ts.
+ * This is a violation: n1 may have voted for another leader after that ack and before the read arrived.
+ *
+ * Other examples:
+ *
+ * - A member campaigns before it has applied a membership change, or votes while its leader is alive.
+ * - A deposed leader keeps renewing leases.
+ * - A member relies on a log or a snapshot that a power loss could drop.
+ * - A client relies on its lease for too long, or resumes a watch at the wrong revision.
+ *
+ * Deadlines are checked in liveness.ts.
  */
 import type { WatchResponse } from '../../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../../core/base/bytes.ts';
-import type { WatchAnswer } from '../../../core/client/api.ts';
+import type { WatchUpdate } from '../../../core/client/api.ts';
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { Backend } from '../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
@@ -21,240 +28,262 @@ import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 
-export const conductGuarantees = {
+export const orderingGuarantees = {
   appliedBeforeCampaign: {
     id: 'raft/candidate-membership',
     guarantee:
-      'Only voters stand for election, and not before they have applied every change of the members that they know to be committed (etcd: pending configuration changes).',
+      'Only voters campaign, and only after applying every membership change that they know to be committed (etcd: pending configuration changes).',
   },
   upToDateVotes: {
     id: 'raft/election-restriction',
     guarantee:
-      'Nobody votes, or says that it would, for a candidate whose log is behind its own (Raft paper 5.4.1).',
+      'No member grants a vote or pre-vote to a candidate whose log is behind its own (Raft paper 5.4.1).',
   },
   singleChanges: {
     id: 'raft/single-membership-change',
     guarantee:
-      'A leader takes a change of the members into its log only when it has applied the one before (Raft thesis 4.1).',
+      'A leader appends a membership change only after it has applied the previous one (Raft thesis 4.1).',
   },
-  shownEntries: {
+  followerCommit: {
     id: 'raft/follower-commit',
     guarantee:
-      'A follower commits and acknowledges only entries that its leader has shown to be the leader’s own, and a heartbeat commits only what was acknowledged (Raft paper, figure 2).',
+      'A follower commits and acknowledges only entries that are known to match the leader’s log, and a heartbeat commits only entries that the follower has acknowledged (Raft paper, figure 2).',
   },
   logFirst: {
     id: 'storage/write-ahead',
     guarantee:
-      'A member applies an entry only when its own disk holds it, and goes on with a torn log only when the torn end is cut off (etcd: issue 14370, wal.Repair).',
+      'A member applies an entry only after it is durable on its own disk, and truncates a torn log tail before it continues (etcd: issue 14370, wal.Repair).',
   },
   syncedStart: {
     id: 'storage/sync-on-start',
     guarantee:
-      'A member that starts on a log applies, acknowledges and votes only after a sync of it: a killed process leaves bytes that only the page cache has (Raft thesis 3.8).',
+      'A member that starts on an existing log syncs it before it applies, acknowledges or votes, because a killed process can leave data that is only in the page cache (Raft thesis 3.8).',
   },
   bootableDisk: {
     id: 'storage/crash-recovery',
     guarantee:
-      'When a member counts a snapshot as durable, or has stopped cleanly, a power loss would leave a disk from which it starts with that snapshot and all it has applied (Raft thesis 5.1).',
+      'Once a member considers a snapshot durable, or has stopped cleanly, it can recover that snapshot and everything it has applied after a power loss (Raft thesis 5.1).',
   },
-  leaderStays: {
+  leaderStability: {
     id: 'raft/leader-stability',
     guarantee:
-      'Who has just heard from its leader votes for nobody else, unless the leader itself hands over (Raft thesis 4.2.3).',
+      'A member that recently received a message from its leader votes for no other candidate, except in a leadership transfer (Raft thesis 4.2.3).',
   },
   confirmedReads: {
     id: 'raft/read-index',
     guarantee:
-      'A leader serves a read only when a quorum has answered it since the read came, and nobody answers it before having applied all that was committed then (Raft thesis 6.4, ReadIndex).',
+      'A leader confirms a read only after a quorum has acknowledged a later heartbeat, and a member serves the read only after applying everything that was committed when it arrived (Raft thesis 6.4, ReadIndex).',
   },
   uniqueProposals: {
     id: 'etcd/unique-proposal-ids',
     guarantee:
-      'A member gives no id to two proposals, also not after a restart: it would answer a client with the outcome of somebody else’s entry (etcd: idutil).',
+      'A member never reuses a proposal id, even after a restart. Otherwise a client could receive the result of another request (etcd: idutil).',
   },
   leadersRenew: {
     id: 'lease/renewed-by-leader',
     guarantee:
-      'A leader that was deposed renews no lease once the next one may have let it run out, and one that stood still asks a quorum first (etcd: Lease API, issue 15247).',
+      'A deposed leader renews no lease that the new leader may have expired, and a leader that was paused confirms its leadership with a quorum first (etcd: Lease API, issue 15247).',
   },
   leaseTimes: {
     id: 'lease/accurate-expiry',
     guarantee:
-      'A leader lets no lease end before the time that its client was promised, nor later than its time to live and an election from now (etcd: Lease API).',
+      'A leader expires a lease no earlier than the deadline given to its client, and no later than its TTL plus an election timeout from now (etcd: Lease API).',
   },
   claimedLeases: {
     id: 'client/lease-deadline',
     guarantee:
-      'A client counts on its lease from when it asked for the renewal, not from when it heard of it.',
+      "A client measures a lease's TTL from when it sent the renewal, not from when it received the response.",
   },
   resumedWatches: {
     id: 'client/watch-resumption',
     guarantee:
-      'On a new stream a client asks for the revision after the last that its watch heard of, and never for one before its start (etcd: Watch API, resumable).',
+      "A client resumes a watch at the revision after the last one that it received, and never before the watch's start (etcd: Watch API, resumable).",
   },
   endedWatches: {
     id: 'watch/cancellation',
     guarantee:
-      'A member sends no events for a watch that it has told to be over, or on a stream that was closed (etcd: Watch API, cancel).',
+      'A member sends no events for a watch that it has canceled, or on a closed stream (etcd: Watch API, cancel).',
   },
-  handedOn: {
+  watchDelivery: {
     id: 'client/watch-delivery',
     guarantee:
-      'Who reads a watch gets each answer that came for it, once and in order, and no other (etcd: Watch API, ordered and reliable).',
+      'A client delivers exactly the responses that it received for a watch, once each and in order (etcd: Watch API, ordered and reliable).',
   },
   compactionRemoves: {
     id: 'etcd/compaction-completeness',
     guarantee:
-      'When a compaction is done, of each key at most one change up to its revision is left (etcd: Compact).',
+      'After a compaction finishes, each key has at most one stored change at or below the compaction revision (etcd: Compact).',
   },
-  duties: {
+  liveness: {
     id: 'etcd/liveness',
     guarantee:
-      'As long as nothing stands in the way: a quorum has a leader, a leader without one steps down, transfers end, members apply, compact and catch up, and a cluster that is well answers.',
+      'While no fault blocks progress, a quorum elects a leader, a leader without a quorum steps down, transfers finish, members apply, compact and catch up, and requests get responses.',
   },
-  housekeeping: {
+  maintenance: {
     id: 'etcd/maintenance-runs',
     guarantee:
-      'A member that is well commits its backend, takes snapshots, and removes old entries and files within the times and counts that it was given (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
+      'A healthy member commits its backend, takes snapshots and purges old entries and files within its configured limits (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
   },
 } as const satisfies Record<string, Property>;
 
-type ConductInvariant = keyof typeof conductGuarantees;
-type Tell = (invariant: ConductInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type OrderingInvariant = keyof typeof orderingGuarantees;
+type ReportViolation = (invariant: OrderingInvariant, description: StructuredMessage, members: readonly number[]) => void;
 
-/** A follower trusts its leader for ten ticks of 100 ms; the first may come at once, and the answer is a little older than the vote. */
+/**
+ * How long a follower must stay loyal to its leader. The election timeout is ten ticks of 100 ms, less one
+ * tick that may fire at once and some slack.
+ */
 const leaderTrustedNs = 800 * nsPerMs;
-/** Within two election timeouts a leader that nobody hears finds that out; the next one lets leases run longer meanwhile. */
+/**
+ * A leader without a quorum steps down within two election timeouts. The new leader extends all leases to
+ * cover that time.
+ */
 const deposedLeaderNs = 2500 * nsPerMs;
-/** A new leader adds an election's timeout, and more where a thousand leases would end together. */
+/** A new leader extends leases by an election timeout, and by more if very many would expire together. */
 const leaseSlackMs = 3000;
-/** Older ones are not judged. */
+/** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
 
-/** What a leader was asked to confirm in its term, and who has answered what. */
-interface Confirmations {
+/** What a leader has sent and had acknowledged in its current term. */
+interface LeaderTermState {
   term: number;
-  /** The newest number that a heartbeat had. Each read gives heartbeats a new one, and they compare as texts do. */
+  /** The newest heartbeat context. Each read advances it, and contexts are ordered as strings. */
   newest: ByteString;
-  /** Reads in the order in which they came: who passed each on, what he calls it, the newest number before, and all who have been the voters since. He may ask again. */
-  readonly asked: {
+  /**
+   * The pending reads in order of arrival. Each has its sender, its context, the newest heartbeat context
+   * before it, and every set of voters since. A retried read appears twice.
+   */
+  readonly reads: {
     readonly from: number;
     readonly context: ByteString;
     readonly before: ByteString;
     readonly voters: Voters[];
   }[];
-  /** By member: the newest number that it has answered. */
-  readonly answered: Map<number, ByteString>;
-  /** By member: the last entry that it has acknowledged. */
+  /** By member: the newest heartbeat context that it has acknowledged. */
+  readonly heartbeatAcks: Map<number, ByteString>;
+  /** By member: the highest index that it has acknowledged. */
   readonly acknowledged: number[];
-  /** By member: the last entry that it was sent. */
+  /** By member: the highest index that was sent to it. */
   readonly sent: number[];
-  /** When it last went on after a standstill: the newest number before, and who voted. */
-  standstill: { readonly before: ByteString; readonly voters: Voters } | null;
+  /** The newest heartbeat context and the voters when the leader last resumed after a long pause. */
+  lastPause: { readonly before: ByteString; readonly voters: Voters } | null;
 }
 
-/** Where a member's log begins and ends, and how far its backend is, when it has read its disk. */
-export interface Start {
+/** The extent of a member's log, and its backend's consistent index, after it has read its disk. */
+export interface RecoveredState {
   readonly snapshotIndex: number;
   readonly lastIndex: number;
   readonly consistentIndex: number;
 }
 
-export class Conduct {
-  /** Log indexes of the changes of the members that somebody has applied. */
+export class OrderingInvariants {
+  /** The log indexes of the membership changes that any member has applied. */
   readonly changes = new Set<number>();
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<ConductInvariant, number>;
-  private readonly confirmations: Confirmations[] = [];
-  /** By follower: the last entry that the leader of the newest term has sent or named to it. */
-  private readonly shown: { readonly term: number; index: number }[] = [];
-  /** Who was asked by whom about which term, at a time when it had no leader to keep. */
-  private readonly mayAgree = new Set<string>();
-  /** The same, by a log that was not behind its own. */
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<OrderingInvariant, number>;
+  private readonly leaderState: LeaderTermState[] = [];
+  /** By follower: the highest index that is known to match the log of the newest term's leader. */
+  private readonly matched: { readonly term: number; index: number }[] = [];
+  /**
+   * The pre-vote requests, as `member candidate term`, that arrived while the member had no recent leader.
+   */
+  private readonly allowedPreVotes = new Set<string>();
+  /** The vote and pre-vote requests, in the same form, whose candidate had an up-to-date log. */
   private readonly upToDate = new Set<string>();
-  /** By member, over all its starts: the entries for which it has answered, by the ids of their proposals. */
+  /** By member, across restarts: the log index of each proposal id that it has responded to. */
   private readonly proposals: Map<number, number>[] = [];
-  /** By lease: what its client was last promised. */
-  private readonly promised = new Map<bigint, { readonly ttl: number; readonly untilNs: number }>();
-  /** By stream: the ids of its watches that are over; null: it is closed. */
+  /** By lease: the last TTL and deadline that were returned to its client. */
+  private readonly leaseDeadlines = new Map<bigint, { readonly ttl: number; readonly untilNs: number }>();
+  /** By stream: the ids of its canceled watches, or null if the stream is closed. */
   private readonly ended = new Map<number, Set<number> | null>();
   private newestTerm = 0;
   private newestLeader = 0;
   private electedNs = 0;
 
-  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<ConductInvariant, number>) {
+  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<OrderingInvariant, number>) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
+    this.report = report;
+    this.checkCounts = checkCounts;
   }
 
-  /** `unapplied`: the log index of a committed change of the members that it has not applied; 0: there is none. */
+  /**
+   * Called when a member campaigns. `unapplied` is the index of a committed membership change that it has not
+   * applied, or 0.
+   */
   onCampaign(member: number, term: number, unapplied: number): void {
-    this.looked.appliedBeforeCampaign++;
+    this.checkCounts.appliedBeforeCampaign++;
     if (unapplied === 0) return;
     const description = msg(
       'raft/campaign-before-apply',
-      '{member} stands for election after term {term}, but has not applied the change of the members at entry {index}, which is committed',
+      '{member} campaigns (term {term}) before applying the committed membership change at entry {index}',
       { member: this.nameOf(member), term, index: unapplied },
     );
-    this.tell('appliedBeforeCampaign', description, [member]);
+    this.report('appliedBeforeCampaign', description, [member]);
   }
 
-  /** It stands for election, and by its own configuration is a learner or no member. */
+  /** Called when a member campaigns although its own configuration does not list it as a voter. */
   onCampaignOfNonVoter(member: number): void {
-    this.tell(
+    this.report(
       'appliedBeforeCampaign',
-      msg('raft/non-voter-campaign', '{member} stands for election, and is no voter', {
+      msg('raft/non-voter-campaign', '{member} campaigns, but is not a voter', {
         member: this.nameOf(member),
       }),
       [member],
     );
   }
 
-  /** A leader appends a change of the members at `index`. `before`: the last one in its log; 0: none. */
+  /**
+   * Called when a leader appends a membership change at `index`. `before` is the index of the previous change
+   * in its log, or 0.
+   */
   onChange(leader: number, index: number, before: number, appliedIndex: number): void {
-    this.looked.singleChanges++;
+    this.checkCounts.singleChanges++;
     if (before <= appliedIndex) return;
     const description = msg(
       'raft/overlapping-changes',
-      '{leader} takes a change of the members as entry {index}, and has not applied the one at entry {before}',
+      '{leader} appends a membership change as entry {index} before applying the one at entry {before}',
       { leader: this.nameOf(leader), index, before },
     );
-    this.tell('singleChanges', description, [leader]);
+    this.report('singleChanges', description, [leader]);
   }
 
-  /** A leader has put an empty entry in the place of a change of the members. Its client hears only that its time is over. */
+  /**
+   * Called when a leader replaces a membership change with an empty entry. The client sees only a timeout.
+   */
   onChangeDropped(leader: number, index: number, isNeeded: boolean): void {
-    this.looked.singleChanges++;
+    this.checkCounts.singleChanges++;
     if (isNeeded) return;
     const description = msg(
       'raft/change-dropped',
-      '{leader} drops a change of the members at entry {index}, and none is under way',
+      '{leader} drops a membership change at entry {index}, although no other change is pending',
       { leader: this.nameOf(leader), index },
     );
-    this.tell('singleChanges', description, [leader]);
+    this.report('singleChanges', description, [leader]);
   }
 
-  /** A leader hears that a follower holds its log up to `index`. */
-  onAppendAnswer(leader: number, term: number, from: number, index: number): void {
-    const { acknowledged } = this.confirmationsOf(leader, term);
+  /** Called when a follower acknowledges the leader's log up to `index`. */
+  onAppendResponse(leader: number, term: number, from: number, index: number): void {
+    const { acknowledged } = this.leaderStateOf(leader, term);
     acknowledged[from] = Math.max(acknowledged[from] ?? 0, index);
   }
 
   onAppendSent(leader: number, term: number, to: number, index: number): void {
-    const { sent } = this.confirmationsOf(leader, term);
+    const { sent } = this.leaderStateOf(leader, term);
     sent[to] = Math.max(sent[to] ?? 0, index);
   }
 
-  /** A leader writes entries from `index` on. Who has all before them was sent them by now: heartbeats would hide that it was not. */
+  /**
+   * Called when a leader appends entries from `index` on. It must already have sent them to every caught-up
+   * follower. Otherwise the next heartbeat would hide the delay.
+   */
   onLeaderAppend(leader: number, term: number, index: number, voters: readonly number[]): void {
-    const { acknowledged, sent } = this.confirmationsOf(leader, term);
+    const { acknowledged, sent } = this.leaderStateOf(leader, term);
     for (const to of voters)
       if (acknowledged[to] === index - 1 && (sent[to] ?? 0) < index)
-        this.tell(
-          'duties',
-          msg('raft/entry-withheld', '{leader} keeps entry {index} from {to}, which has all before it', {
+        this.report(
+          'liveness',
+          msg('raft/entry-withheld', '{leader} did not send entry {index} to {to}, which has all earlier entries', {
             leader: this.nameOf(leader),
             index,
             to: this.nameOf(to),
@@ -263,12 +292,12 @@ export class Conduct {
         );
   }
 
-  /** A leader has taken a request to hand over to `target`. */
+  /** Called when a leader has accepted a request to transfer leadership to `target`. */
   onTransfer(leader: number, target: number, transferee: number): void {
     if (target !== leader && target !== transferee)
-      this.tell(
-        'duties',
-        msg('raft/transfer-not-started', '{leader} is to hand over to {target}, and does not begin', {
+      this.report(
+        'liveness',
+        msg('raft/transfer-not-started', '{leader} accepted a leadership transfer to {target}, but did not start it', {
           leader: this.nameOf(leader),
           target: this.nameOf(target),
         }),
@@ -276,13 +305,13 @@ export class Conduct {
       );
   }
 
-  /** A leader whose log ends at `index` tells another to stand for election (Raft thesis 3.10). */
-  onHandOver(leader: number, term: number, to: number, index: number): void {
-    this.looked.leaderStays++;
-    if ((this.confirmationsOf(leader, term).acknowledged[to] ?? 0) < index)
-      this.tell(
-        'leaderStays',
-        msg('raft/transfer-to-lagging-member', '{leader} hands over to {to}, which lacks entry {index}', {
+  /** Called when a leader whose log ends at `index` sends MsgTimeoutNow (Raft thesis 3.10). */
+  onTimeoutNow(leader: number, term: number, to: number, index: number): void {
+    this.checkCounts.leaderStability++;
+    if ((this.leaderStateOf(leader, term).acknowledged[to] ?? 0) < index)
+      this.report(
+        'leaderStability',
+        msg('raft/transfer-to-lagging-member', '{leader} transfers leadership to {to}, which lacks entry {index}', {
           leader: this.nameOf(leader),
           to: this.nameOf(to),
           index,
@@ -291,73 +320,82 @@ export class Conduct {
       );
   }
 
-  /** A heartbeat names no entry that the follower could compare, and what it acknowledged in another term may be gone. */
-  onCommitTold(leader: number, term: number, to: number, commitIndex: number): void {
-    this.looked.shownEntries++;
-    const index = this.confirmationsOf(leader, term).acknowledged[to] ?? 0;
+  /**
+   * Checks a heartbeat's commit index. A heartbeat has no log matching check, so it may only commit entries
+   * that the follower acknowledged in this term.
+   */
+  onCommitSent(leader: number, term: number, to: number, commitIndex: number): void {
+    this.checkCounts.followerCommit++;
+    const index = this.leaderStateOf(leader, term).acknowledged[to] ?? 0;
     if (commitIndex <= index) return;
     const description = msg(
       'raft/commit-beyond-match',
-      '{leader} tells {to} to commit entry {commitIndex}, and in term {term} that has acknowledged none beyond {index}',
+      '{leader} sends commit index {commitIndex} to {to}, which has acknowledged only up to {index} in term {term}',
       { leader: this.nameOf(leader), to: this.nameOf(to), commitIndex, term, index },
     );
-    this.tell('shownEntries', description, [leader]);
+    this.report('followerCommit', description, [leader]);
   }
 
-  /** An append that ends at entry `index` has come to a follower. */
-  onShown(member: number, term: number, index: number): void {
-    const shown = this.shown[member];
-    if (shown === undefined || shown.term < term) this.shown[member] = { term, index };
-    else if (shown.term === term) shown.index = Math.max(shown.index, index);
+  /** Called when a follower receives an append that matches its log and ends at `index`. */
+  onAppendMatched(member: number, term: number, index: number): void {
+    const matched = this.matched[member];
+    if (matched === undefined || matched.term < term) this.matched[member] = { term, index };
+    else if (matched.term === term) matched.index = Math.max(matched.index, index);
   }
 
-  /** The commit index of who does not lead has moved. `toldIndex`: the highest that a leader has told it for entries that it was shown. */
-  onCommitLearnt(member: number, commitIndex: number, toldIndex: number): void {
-    this.looked.shownEntries++;
-    if (commitIndex <= toldIndex) return;
+  /**
+   * Called when a follower's commit index advances. `confirmedIndex` is the highest commit index that a
+   * leader has sent it for matching entries.
+   */
+  onFollowerCommit(member: number, commitIndex: number, confirmedIndex: number): void {
+    this.checkCounts.followerCommit++;
+    if (commitIndex <= confirmedIndex) return;
     const description = msg(
       'raft/commit-beyond-leader',
-      '{member} commits entry {commitIndex}, and was told so of none beyond {confirmedIndex}',
-      { member: this.nameOf(member), commitIndex, confirmedIndex: toldIndex },
+      '{member} advanced its commit index to {commitIndex}, but the leader only confirmed {confirmedIndex}',
+      { member: this.nameOf(member), commitIndex, confirmedIndex },
     );
-    this.tell('shownEntries', description, [member]);
+    this.report('followerCommit', description, [member]);
   }
 
-  /** It acknowledges an entry that it does not know to be committed. */
+  /** Called when a member acknowledges an entry beyond its commit index. */
   onAcknowledged(member: number, term: number, index: number): void {
-    const shown = this.shown[member];
-    this.looked.shownEntries++;
-    if (shown?.term !== term || index <= shown.index) return;
-    this.tell(
-      'shownEntries',
+    const matched = this.matched[member];
+    this.checkCounts.followerCommit++;
+    if (matched?.term !== term || index <= matched.index) return;
+    this.report(
+      'followerCommit',
       msg(
         'raft/unsent-entry-acknowledged',
-        '{member} acknowledges entry {index}, and the leader of term {term} has sent it none beyond {sentIndex}',
-        { member: this.nameOf(member), index, term, sentIndex: shown.index },
+        '{member} acknowledges entry {index}, but the leader of term {term} has only sent it entries up to {sentIndex}',
+        { member: this.nameOf(member), index, term, sentIndex: matched.index },
       ),
       [member],
     );
   }
 
   onApply(member: number, index: number, isDurable: boolean): void {
-    this.looked.logFirst++;
+    this.checkCounts.logFirst++;
     if (!isDurable)
-      this.tell(
+      this.report(
         'logFirst',
         msg(
           'storage/apply-before-sync',
-          '{member} applies entry {index}, which its own log could still lose',
+          '{member} applies entry {index} before it is durable in its own log',
           { member: this.nameOf(member), index },
         ),
         [member],
       );
   }
 
-  /** A start found `tornBytes` behind the log's last whole record, and has made the log `cutBytes` shorter. */
+  /**
+   * Called when a start finds `tornBytes` after the log's last complete record and truncates the log by
+   * `cutBytes`.
+   */
   onRepaired(member: number, tornBytes: number, cutBytes: number): void {
-    this.looked.logFirst++;
+    this.checkCounts.logFirst++;
     if (cutBytes < tornBytes)
-      this.tell(
+      this.report(
         'logFirst',
         msg('storage/torn-tail-kept', '{member} leaves {bytes} torn bytes at the end of its log', {
           member: this.nameOf(member),
@@ -367,25 +405,28 @@ export class Conduct {
       );
   }
 
-  /** A member that started on a log does something that rests on it. */
-  onRelied(member: number, does: StructuredMessage, isSynced: boolean): void {
-    this.looked.syncedStart++;
+  /** Called when a member first acts on the log that it found at its start. */
+  onLogUsed(member: number, does: StructuredMessage, isSynced: boolean): void {
+    this.checkCounts.syncedStart++;
     if (isSynced) return;
     const description = msg(
       'storage/unsynced-log-used',
-      '{member} {action} before it has synced the log that it found at its start',
+      '{member} {action} before syncing the log that it found at startup',
       { member: this.nameOf(member), action: does },
     );
-    this.tell('syncedStart', description, [member]);
+    this.report('syncedStart', description, [member]);
   }
 
-  /** A name may reach the platter before the bytes that were written earlier (Pillai et al. 2014). */
-  onNamed(member: number, path: string, isUnsynced: boolean): void {
-    this.looked.bootableDisk++;
+  /**
+   * Called on a rename. The new name can become durable before the file's unsynced data does (Pillai et al.
+   * 2014).
+   */
+  onRename(member: number, path: string, isUnsynced: boolean): void {
+    this.checkCounts.bootableDisk++;
     if (isUnsynced)
-      this.tell(
+      this.report(
         'bootableDisk',
-        msg('storage/rename-before-sync', '{member} gives {path} its name before it is synced', {
+        msg('storage/rename-before-sync', '{member} renames a file to {path} before syncing it', {
           member: this.nameOf(member),
           path,
         }),
@@ -393,93 +434,108 @@ export class Conduct {
       );
   }
 
-  /** `found`: what a start finds on a copy of its disk after a power loss, or why there is none. */
-  onRehearsed(member: number, did: StructuredMessage, owed: Start, found: Start | string): void {
-    this.looked.bootableDisk++;
-    const tell = (what: PendingMessage<'member' | 'action'>): void => {
+  /**
+   * Checks a crash recovery test. `found` is the state recovered from a copy of the disk after a power loss,
+   * or the boot error.
+   */
+  onCrashRecoveryTest(member: number, did: StructuredMessage, expected: RecoveredState, found: RecoveredState | string): void {
+    this.checkCounts.bootableDisk++;
+    const report = (what: PendingMessage<'member' | 'action'>): void => {
       const description = what({ member: this.nameOf(member), action: did });
-      this.tell('bootableDisk', description, [member]);
+      this.report('bootableDisk', description, [member]);
     };
     if (typeof found === 'string')
-      tell((context) =>
+      report((context) =>
         msg(
           'storage/recovery-fails',
           '{member} {action}, but after a power loss it could not start: {error}',
           { ...context, error: found },
         ),
       );
-    else if (found.snapshotIndex < owed.snapshotIndex)
-      tell((context) =>
+    else if (found.snapshotIndex < expected.snapshotIndex)
+      report((context) =>
         msg(
           'storage/recovery-loses-snapshot',
           '{member} {action}, but after a power loss it would start from entry {snapshotIndex}, not {expected}',
-          { ...context, snapshotIndex: found.snapshotIndex, expected: owed.snapshotIndex },
+          { ...context, snapshotIndex: found.snapshotIndex, expected: expected.snapshotIndex },
         ),
       );
-    else if (found.lastIndex < owed.lastIndex)
-      tell((context) =>
+    else if (found.lastIndex < expected.lastIndex)
+      report((context) =>
         msg(
           'storage/recovery-loses-entries',
-          '{member} {action}, but after a power loss its log would end at entry {lastIndex}, and it has applied {appliedIndex}',
-          { ...context, lastIndex: found.lastIndex, appliedIndex: owed.lastIndex },
+          '{member} {action}, but after a power loss its log would end at entry {lastIndex}, although it has applied {appliedIndex}',
+          { ...context, lastIndex: found.lastIndex, appliedIndex: expected.lastIndex },
         ),
       );
-    else if (found.consistentIndex < owed.consistentIndex)
-      tell((context) =>
+    else if (found.consistentIndex < expected.consistentIndex)
+      report((context) =>
         msg(
           'storage/recovery-loses-backend',
           '{member} {action}, but after a power loss its backend would hold entry {consistentIndex}, not {expected}',
-          { ...context, consistentIndex: found.consistentIndex, expected: owed.consistentIndex },
+          { ...context, consistentIndex: found.consistentIndex, expected: expected.consistentIndex },
         ),
       );
   }
 
-  /** A member voted, and not because its leader hands over. `heardNs`: how long ago its leader said something to it; Infinity: it knew none. */
-  onVote(member: number, term: number, candidate: number, heardNs: number): void {
-    this.looked.leaderStays++;
-    if (heardNs >= leaderTrustedNs) return;
+  /**
+   * Called when a member votes outside a leadership transfer. `silenceNs` is the time since its leader's last
+   * message, or Infinity if it had no leader.
+   */
+  onVote(member: number, term: number, candidate: number, silenceNs: number): void {
+    this.checkCounts.leaderStability++;
+    if (silenceNs >= leaderTrustedNs) return;
     const description = msg(
       'raft/disruptive-vote',
-      '{member} votes for {candidate} in term {term}, {elapsedMs} ms after it heard from its leader',
+      '{member} votes for {candidate} in term {term}, only {elapsedMs} ms after a message from its leader',
       {
         member: this.nameOf(member),
         candidate: this.nameOf(candidate),
         term,
-        elapsedMs: Math.round(heardNs / nsPerMs),
+        elapsedMs: Math.round(silenceNs / nsPerMs),
       },
     );
-    this.tell('leaderStays', description, [member]);
+    this.report('leaderStability', description, [member]);
   }
 
-  /** A member is asked for a vote or pre-vote by one whose log is at least as up to date as its own. */
+  /**
+   * Called when a member receives a vote or pre-vote request from a candidate whose log is at least as up to
+   * date as its own.
+   */
   onUpToDate(member: number, candidate: number, term: number): void {
     this.upToDate.add(`${member} ${candidate} ${term}`);
   }
 
-  /** It gives that. One such vote elects nobody, so leader completeness seldom tells. */
-  onAgreed(member: number, candidate: number, term: number): void {
-    this.looked.upToDateVotes++;
+  /**
+   * Called when a member grants a vote or pre-vote. One wrong vote rarely elects a leader, so Leader
+   * Completeness alone would seldom catch it.
+   */
+  onVoteOrPreVoteGranted(member: number, candidate: number, term: number): void {
+    this.checkCounts.upToDateVotes++;
     if (this.upToDate.has(`${member} ${candidate} ${term}`)) return;
     const description = msg(
       'raft/vote-for-stale-log',
-      '{member} is for {candidate} in term {term}, whose log is behind its own',
+      '{member} grants a vote or pre-vote in term {term} to {candidate}, whose log is behind its own',
       { member: this.nameOf(member), candidate: this.nameOf(candidate), term },
     );
-    this.tell('upToDateVotes', description, [member]);
+    this.report('upToDateVotes', description, [member]);
   }
 
-  /** A member stands for election by itself. `heardNs` as above; `isUnasked`: it has raised its term without the pre-vote that it owes. */
-  onTimeout(member: number, heardNs: number, isUnasked: boolean): void {
-    this.looked.leaderStays++;
-    if (heardNs >= leaderTrustedNs && !isUnasked) return;
-    const how = isUnasked
+  /**
+   * Called when a member campaigns after an election timeout. `silenceNs` is as in `onVote`. `skippedPreVote`
+   * is whether it raised its term without a required pre-vote.
+   */
+  onTimeout(member: number, silenceNs: number, skippedPreVote: boolean): void {
+    this.checkCounts.leaderStability++;
+    if (silenceNs >= leaderTrustedNs && !skippedPreVote) return;
+    const how = skippedPreVote
       ? msg('raft/without-pre-vote', 'without a pre-vote')
-      : msg('raft/soon-after-heartbeat', '{elapsedMs} ms after it heard from its leader', {
-          elapsedMs: Math.round(heardNs / nsPerMs),
+      : msg('raft/soon-after-heartbeat', 'only {elapsedMs} ms after a message from its leader', {
+          elapsedMs: Math.round(silenceNs / nsPerMs),
         });
-    this.tell(
-      'leaderStays',
-      msg('raft/disruptive-campaign', '{member} stands for election {how}', {
+    this.report(
+      'leaderStability',
+      msg('raft/disruptive-campaign', '{member} campaigns {how}', {
         member: this.nameOf(member),
         how,
       }),
@@ -487,21 +543,24 @@ export class Conduct {
     );
   }
 
-  /** A member is asked whether it would vote. `heardNs` as above. */
-  onPreVoteAsked(member: number, candidate: number, term: number, heardNs: number): void {
-    if (heardNs >= leaderTrustedNs) this.mayAgree.add(`${member} ${candidate} ${term}`);
+  /** Called when a member receives a pre-vote request. `silenceNs` is as in `onVote`. */
+  onPreVoteRequest(member: number, candidate: number, term: number, silenceNs: number): void {
+    if (silenceNs >= leaderTrustedNs) this.allowedPreVotes.add(`${member} ${candidate} ${term}`);
   }
 
-  /** It says that it would. That waits for its disk, so what counts is how things were when it was asked. */
+  /**
+   * Called when a member grants a pre-vote. The response can wait for the disk, so the check uses the state
+   * when the request arrived.
+   */
   onPreVote(member: number, candidate: number, term: number): void {
-    this.looked.leaderStays++;
-    if (this.mayAgree.has(`${member} ${candidate} ${term}`)) return;
+    this.checkCounts.leaderStability++;
+    if (this.allowedPreVotes.has(`${member} ${candidate} ${term}`)) return;
     const description = msg(
       'raft/disruptive-pre-vote',
-      '{member} would vote for {candidate} in term {term}, though it has just heard from its leader',
+      '{member} grants a pre-vote to {candidate} in term {term}, although it recently received a message from its leader',
       { member: this.nameOf(member), candidate: this.nameOf(candidate), term },
     );
-    this.tell('leaderStays', description, [member]);
+    this.report('leaderStability', description, [member]);
   }
 
   onLeader(member: number, term: number, nowNs: number): void {
@@ -511,14 +570,14 @@ export class Conduct {
     this.electedNs = nowNs;
   }
 
-  /** A member that takes itself for the leader renewed a lease. */
+  /** Called when a member that considers itself the leader renews a lease. */
   onRenewal(member: number, term: number, nowNs: number): void {
-    this.looked.leadersRenew++;
+    this.checkCounts.leadersRenew++;
     const sinceNs = nowNs - this.electedNs;
     if (term >= this.newestTerm || sinceNs < deposedLeaderNs) return;
     const description = msg(
       'etcd/renewal-by-deposed-leader',
-      '{member} renewed a lease as the leader of term {term}; {newestLeader} was elected in term {newestTerm} {elapsedMs} ms before',
+      '{member} renewed a lease as the leader of term {term}, but {newestLeader} was elected in term {newestTerm} {elapsedMs} ms earlier',
       {
         member: this.nameOf(member),
         term,
@@ -527,40 +586,46 @@ export class Conduct {
         elapsedMs: Math.round(sinceNs / nsPerMs),
       },
     );
-    this.tell('leadersRenew', description, [member]);
+    this.report('leadersRenew', description, [member]);
   }
 
-  /** A leader goes on after it stood still for an election timeout or longer. */
-  onStandstill(leader: number, term: number, voters: Voters): void {
-    const confirmations = this.confirmationsOf(leader, term);
-    confirmations.standstill = { before: confirmations.newest, voters };
+  /** Called when a leader resumes after a pause of at least an election timeout. */
+  onLeaderResumed(leader: number, term: number, voters: Voters): void {
+    const leaderState = this.leaderStateOf(leader, term);
+    leaderState.lastPause = { before: leaderState.newest, voters };
   }
 
-  /** It renewed a lease as soon as it was asked. Answers that waited for it while it stood still prove nothing. */
+  /**
+   * Called when a leader renews a lease without waiting. After a pause it needs fresh heartbeat responses,
+   * because those queued during the pause prove nothing.
+   */
   onRenewedAtOnce(leader: number, term: number, voters: Voters): void {
-    const { standstill, answered } = this.confirmationsOf(leader, term);
-    // After a change of the members it is not known whose answers it needed.
-    if (standstill?.voters !== voters) return;
-    const silent = unheard(leader, voters, answered, standstill.before);
+    const { lastPause, heartbeatAcks } = this.leaderStateOf(leader, term);
+    // After a membership change, the required quorum is unknown.
+    if (lastPause?.voters !== voters) return;
+    const silent = missingAcks(leader, voters, heartbeatAcks, lastPause.before);
     if (silent.length === 0) return;
     const description = msg(
       'etcd/renewal-after-pause',
-      '{leader} renewed a lease after it stood still, and has not heard from {missing} since',
+      '{leader} renewed a lease after a pause, without a fresh heartbeat response from {missing}',
       { leader: this.nameOf(leader), missing: silent.map((each) => this.nameOf(each)) },
     );
-    this.tell('leadersRenew', description, [leader]);
+    this.report('leadersRenew', description, [leader]);
   }
 
-  /** A member of this term says that a lease lasts, to a request that came then. A deposed leader's word the next one can't know. */
-  onLeasePromised(
+  /**
+   * Records the TTL that a member returned for a request that arrived at `arrivedNs`. A deposed leader's
+   * responses are ignored, because the new leader cannot know them.
+   */
+  onLeaseResponse(
     term: number,
     { ID, TTL: ttl }: { readonly ID: bigint; readonly TTL: number },
-    cameNs: number,
+    arrivedNs: number,
   ): void {
-    if (term >= this.newestTerm) this.promised.set(ID, { ttl, untilNs: cameNs + ttl * nsPerSecond });
+    if (term >= this.newestTerm) this.leaseDeadlines.set(ID, { ttl, untilNs: arrivedNs + ttl * nsPerSecond });
   }
 
-  /** A leader measures the time of these leases. No clock of the run has ever been wrong. */
+  /** Checks a leader's lease deadlines. Only valid while all clocks are accurate. */
   onLeaseTimes(
     leader: number,
     term: number,
@@ -568,30 +633,30 @@ export class Conduct {
     nowNs: number,
   ): void {
     if (term < this.newestTerm) return;
-    this.looked.leaseTimes++;
+    this.checkCounts.leaseTimes++;
     for (const { id, ttl, remainingTtl, expiryMs } of leases) {
-      const promise = this.promised.get(id);
-      // The next leader would go by the checkpoint.
+      const deadline = this.leaseDeadlines.get(id);
+      // A new leader would use the checkpointed TTL.
       const endMs = remainingTtl > 0 ? Math.min(expiryMs, nowNs / nsPerMs + remainingTtl * 1000) : expiryMs;
-      // With another time to live it was granted anew.
-      const earlyMs = promise?.ttl === ttl ? promise.untilNs / nsPerMs - endMs : 0;
+      // A different TTL means that the id was granted again.
+      const earlyMs = deadline?.ttl === ttl ? deadline.untilNs / nsPerMs - endMs : 0;
       const lateMs = expiryMs - (nowNs / nsPerMs + ttl * 1000);
       if (earlyMs >= 1)
-        this.tell(
+        this.report(
           'leaseTimes',
           msg(
             'etcd/lease-deadline-early',
-            '{leader} lets lease {lease} end {earlyMs} ms before what was promised',
+            '{leader} would expire lease {lease} {earlyMs} ms before the deadline given to its client',
             { leader: this.nameOf(leader), lease: String(id), earlyMs: Math.round(earlyMs) },
           ),
           [leader],
         );
       else if (lateMs > leaseSlackMs)
-        this.tell(
+        this.report(
           'leaseTimes',
           msg(
             'etcd/lease-deadline-late',
-            '{leader} lets lease {lease} end {lateMs} ms beyond its time to live',
+            '{leader} would expire lease {lease} {lateMs} ms later than its TTL allows',
             { leader: this.nameOf(leader), lease: String(id), lateMs: Math.round(lateMs) },
           ),
           [leader],
@@ -599,18 +664,18 @@ export class Conduct {
     }
   }
 
-  onWatchAnswer(
+  onWatchResponse(
     member: number,
     stream: number,
     { watch_id: id, created, canceled, events }: WatchResponse,
   ): void {
     if (!this.ended.has(stream)) this.ended.set(stream, new Set());
     const ended = this.ended.get(stream);
-    this.looked.endedWatches++;
+    this.checkCounts.endedWatches++;
     if (events.length > 0 && ended?.has(id) !== false)
-      this.tell(
+      this.report(
         'endedWatches',
-        msg('etcd/events-after-cancel', '{member} sends events for watch {watch}, which is over', {
+        msg('etcd/events-after-cancel', '{member} sends events for the canceled watch {watch}', {
           member: this.nameOf(member),
           watch: id,
         }),
@@ -620,97 +685,105 @@ export class Conduct {
     else if (canceled) ended?.add(id);
   }
 
-  /** The member has heard that. */
+  /** Called when the member learns that a stream is closed. */
   onStreamClosed(stream: number): void {
     this.ended.set(stream, null);
   }
 
-  /** A client asks a new stream for a watch's events from `revision` on. */
+  /** Called when a client resumes a watch at `revision` on a new stream. */
   onResumed(client: number, watch: number, revision: number, nextRevision: number): void {
-    this.looked.resumedWatches++;
+    this.checkCounts.resumedWatches++;
     if (revision === nextRevision) return;
     const description = msg(
       'client/wrong-resume-revision',
-      '{client} resumes watch {watch} at revision {revision}, and what it needs next is {nextRevision}',
+      '{client} resumes watch {watch} at revision {revision} instead of {nextRevision}',
       { client: this.nameOf(client), watch, revision, nextRevision },
     );
-    this.tell('resumedWatches', description, []);
+    this.report('resumedWatches', description, []);
   }
 
-  /** A client asks a member for a watch. */
-  onWatchAsked(client: number, isOpen: boolean): void {
-    this.looked.resumedWatches++;
+  /** Called when a client sends a request to create a watch. */
+  onWatchRequested(client: number, isOpen: boolean): void {
+    this.checkCounts.resumedWatches++;
     if (!isOpen)
-      this.tell(
+      this.report(
         'resumedWatches',
-        msg('client/resumed-closed-watch', '{client} resumes a watch that is over', {
+        msg('client/resumed-closed-watch', '{client} resumes a canceled watch', {
           client: this.nameOf(client),
         }),
         [],
       );
   }
 
-  /** What a script gets of a watch, and what is next of all that came for it. */
-  onHanded(client: number, watch: number, answer: WatchAnswer | null, owed: WatchAnswer | null): void {
-    this.looked.handedOn++;
-    if (answerKey(answer) === answerKey(owed)) return;
-    const [given, next] = [answerText(answer), answerText(owed)];
+  /** Checks that what a script reads from a watch is the next response that the client received for it. */
+  onWatchRead(client: number, watch: number, response: WatchUpdate | null, expected: WatchUpdate | null): void {
+    this.checkCounts.watchDelivery++;
+    if (responseKey(response) === responseKey(expected)) return;
+    const [given, next] = [sendText(response), sendText(expected)];
     const description = msg(
       'client/wrong-watch-response',
-      '{client} reads {given} from watch {watch}, and what came next is {next}',
+      '{client} reads {given} from watch {watch}, but the next response was {next}',
       { client: this.nameOf(client), given, watch, next },
     );
-    this.tell('handedOn', description, []);
+    this.report('watchDelivery', description, []);
   }
 
-  /** `untilNs`: how long a client counts on its lease; `renewedUntilNs`: how long it surely lasts. */
+  /**
+   * Checks a client's lease deadline, `untilNs`, against the deadline that its renewals guarantee,
+   * `renewedUntilNs`.
+   */
   onClaim(client: number, lease: bigint, untilNs: number, renewedUntilNs: number): void {
-    this.looked.claimedLeases++;
+    this.checkCounts.claimedLeases++;
     if (untilNs <= renewedUntilNs) return;
     const description = msg(
       'client/lease-overestimated',
-      '{client} counts on lease {lease} for {excessMs} ms longer than it surely lasts',
+      '{client} relies on lease {lease} for {excessMs} ms longer than its renewals guarantee',
       {
         client: this.nameOf(client),
         lease: String(lease),
         excessMs: Math.ceil((untilNs - renewedUntilNs) / nsPerMs),
       },
     );
-    this.tell('claimedLeases', description, []);
+    this.report('claimedLeases', description, []);
   }
 
-  /** It has saved a snapshot, and no follower needs the entry at `index`. */
+  /**
+   * Called when a member has saved a snapshot but still keeps the entry at `index`, which no follower needs.
+   */
   onEntryKept(member: number, index: number, snapshotIndex: number): void {
     const description = msg(
       'maintenance/log-not-compacted',
       '{member} keeps entry {index} in memory after its snapshot at entry {snapshotIndex}',
       { member: this.nameOf(member), index, snapshotIndex },
     );
-    this.tell('housekeeping', description, [member]);
+    this.report('maintenance', description, [member]);
   }
 
-  /** `left`: changes that are still stored, and that no read can reach since the compaction at `revision`. */
+  /**
+   * Called when the compaction at `revision` finishes. `left` counts the stored changes that no read can
+   * reach.
+   */
   onCompacted(member: number, revision: number, left: number): void {
-    this.looked.compactionRemoves++;
+    this.checkCounts.compactionRemoves++;
     if (left === 0) return;
     const description = msg(
       'storage/compaction-incomplete',
-      '{member} is done with the compaction at revision {revision}, and still stores {left} of the changes that it removes',
+      '{member} finished the compaction at revision {revision}, but still stores {left} of the changes that it should have removed',
       { member: this.nameOf(member), revision, left },
     );
-    this.tell('compactionRemoves', description, [member]);
+    this.report('compactionRemoves', description, [member]);
   }
 
-  /** It has answered for the entry at `index`, which it knew by this id. */
+  /** Called when a member responds to the proposal `id`, which is the entry at `index`. */
   onProposalDone(member: number, id: number, index: number): void {
-    this.looked.uniqueProposals++;
+    this.checkCounts.uniqueProposals++;
     const known = (this.proposals[member] ??= new Map());
     const before = known.get(id) ?? index;
     known.set(id, index);
     if (before === index) return;
-    this.tell(
+    this.report(
       'uniqueProposals',
-      msg('etcd/duplicate-proposal-id', '{member} has proposed entries {before} and {index} under one id', {
+      msg('etcd/duplicate-proposal-id', '{member} proposed entries {before} and {index} with the same id', {
         member: this.nameOf(member),
         before,
         index,
@@ -719,117 +792,128 @@ export class Conduct {
     );
   }
 
-  /** A linearizable read is answered. Clients can tell only if one of them had heard of the entry, and it was of these keys. */
+  /**
+   * Called when a member serves a linearizable read. This catches stale reads that the history would show
+   * only if a client had already seen the missing write.
+   */
   onRead(member: number, appliedIndex: number, committedIndex: number): void {
-    this.looked.confirmedReads++;
+    this.checkCounts.confirmedReads++;
     if (appliedIndex >= committedIndex) return;
     const description = msg(
       'raft/read-before-apply',
-      '{member} answers a read at entry {appliedIndex}, and entry {committedIndex} was committed when it came',
+      '{member} serves a read at applied index {appliedIndex}, but entry {committedIndex} was committed when the read arrived',
       { member: this.nameOf(member), appliedIndex, committedIndex },
     );
-    this.tell('confirmedReads', description, [member]);
+    this.report('confirmedReads', description, [member]);
   }
 
-  // --- reads that others pass on to the leader
+  // --- reads that followers forward to the leader
 
-  private confirmationsOf(leader: number, term: number): Confirmations {
-    let known = this.confirmations[leader];
+  private leaderStateOf(leader: number, term: number): LeaderTermState {
+    let known = this.leaderState[leader];
     if (known === undefined || known.term !== term) {
       known = {
         term,
         newest: emptyByteString,
-        asked: [],
-        answered: new Map(),
+        reads: [],
+        heartbeatAcks: new Map(),
         acknowledged: [],
         sent: [],
-        standstill: null,
+        lastPause: null,
       };
-      this.confirmations[leader] = known;
+      this.leaderState[leader] = known;
     }
     return known;
   }
 
-  onReadAsked(leader: number, term: number, from: number, context: ByteString, voters: Voters): void {
-    const { asked, newest } = this.confirmationsOf(leader, term);
-    asked.push({ from, context, before: newest, voters: [voters] });
-    if (asked.length > readsRemembered) asked.shift();
+  onReadRequest(leader: number, term: number, from: number, context: ByteString, voters: Voters): void {
+    const { reads, newest } = this.leaderStateOf(leader, term);
+    reads.push({ from, context, before: newest, voters: [voters] });
+    if (reads.length > readsRemembered) reads.shift();
   }
 
   onHeartbeat(leader: number, term: number, number: ByteString): void {
-    const confirmations = this.confirmationsOf(leader, term);
-    if (number > confirmations.newest) confirmations.newest = number;
+    const leaderState = this.leaderStateOf(leader, term);
+    if (number > leaderState.newest) leaderState.newest = number;
   }
 
-  onHeartbeatAnswer(leader: number, term: number, from: number, number: ByteString, voters: Voters): void {
-    const { asked, answered } = this.confirmationsOf(leader, term);
-    for (const read of asked) if (read.voters.at(-1) !== voters) read.voters.push(voters);
-    if (number > (answered.get(from) ?? emptyByteString)) answered.set(from, number);
+  onHeartbeatResponse(leader: number, term: number, from: number, number: ByteString, voters: Voters): void {
+    const { reads, heartbeatAcks } = this.leaderStateOf(leader, term);
+    for (const read of reads) if (read.voters.at(-1) !== voters) read.voters.push(voters);
+    if (number > (heartbeatAcks.get(from) ?? emptyByteString)) heartbeatAcks.set(from, number);
   }
 
-  /** The leader tells the one who passed it on that the read may be served. That waits for the disk, and the voters may change meanwhile. */
+  /**
+   * Called when the leader sends MsgReadIndexResp. The message can wait for the disk, and the voters may
+   * change meanwhile.
+   */
   onReadConfirmed(leader: number, term: number, to: number, context: ByteString, voters: Voters): void {
-    const { asked, answered } = this.confirmationsOf(leader, term);
-    const at = asked.findIndex((read) => read.from === to && read.context === context);
-    const [confirmed] = at < 0 ? [] : asked.splice(at, 1);
+    const { reads, heartbeatAcks } = this.leaderStateOf(leader, term); const at = reads.findIndex((read) => read.from === to && read.context === context);
+    const [confirmed] = at < 0 ? [] : reads.splice(at, 1);
     if (confirmed === undefined) return;
-    this.looked.confirmedReads++;
-    const silentOf = (each: Voters) => unheard(leader, each, answered, confirmed.before);
+    this.checkCounts.confirmedReads++;
+    const silentOf = (each: Voters) => missingAcks(leader, each, heartbeatAcks, confirmed.before);
     const silent = silentOf(voters);
     if (silent.length === 0 || confirmed.voters.some((each) => silentOf(each).length === 0)) return;
     const names = silent.map((each) => this.nameOf(each));
     const description = msg(
       'raft/read-without-quorum',
-      '{leader} confirms a read of {to}, and since it came nothing was heard from {missing}',
+      '{leader} confirms a read of {to} without a later heartbeat response from {missing}',
       { leader: this.nameOf(leader), to: this.nameOf(to), missing: names },
     );
-    this.tell('confirmedReads', description, [leader]);
+    this.report('confirmedReads', description, [leader]);
   }
 }
 
 /** Equal for watch responses that cover the same revisions. */
-function answerKey(answer: WatchAnswer | null): string | null {
-  if (answer === null) return null;
-  if (answer.kind === 'canceled') return answer.kind;
-  if (answer.kind === 'compacted') return `compacted/${answer.compactRevision}`;
-  if (answer.kind !== 'events') return `progress/${answer.revision}`;
-  return `events/${answer.events.length}/${answer.events.at(-1)?.kv.mod_revision}`;
+function responseKey(response: WatchUpdate | null): string | null {
+  if (response === null) return null;
+  if (response.kind === 'canceled') return response.kind;
+  if (response.kind === 'compacted') return `compacted/${response.compactRevision}`;
+  if (response.kind !== 'events') return `progress/${response.revision}`;
+  return `events/${response.events.length}/${response.events.at(-1)?.kv.mod_revision}`;
 }
 
-function answerText(answer: WatchAnswer | null): StructuredMessage {
-  if (answer === null) return msg('client/watch-nothing', 'nothing');
-  if (answer.kind === 'canceled') return msg('client/watch-canceled', 'its end');
-  if (answer.kind === 'compacted')
+function sendText(response: WatchUpdate | null): StructuredMessage {
+  if (response === null) return msg('client/watch-nothing', 'nothing');
+  if (response.kind === 'canceled') return msg('client/watch-canceled', 'a cancellation');
+  if (response.kind === 'compacted')
     return msg('client/watch-compacted', 'the compaction at revision {compactRevision}', {
-      compactRevision: answer.compactRevision,
+      compactRevision: response.compactRevision,
     });
-  if (answer.kind !== 'events')
-    return msg('client/watch-progress', 'progress to revision {revision}', { revision: answer.revision });
+  if (response.kind !== 'events')
+    return msg('client/watch-progress', 'progress to revision {revision}', { revision: response.revision });
   return msg('client/watch-events', '{events} events up to revision {revision}', {
-    events: answer.events.length,
-    revision: answer.events.at(-1)?.kv.mod_revision ?? null,
+    events: response.events.length,
+    revision: response.events.at(-1)?.kv.mod_revision ?? null,
   });
 }
 
-/** Nobody if a quorum has answered a heartbeat newer than `before`; else the voters that have not. */
-function unheard(
+/**
+ * Returns nothing if a quorum has acknowledged a heartbeat newer than `before`. Otherwise returns the voters
+ * that have not.
+ */
+function missingAcks(
   leader: number,
   { voters, outgoing }: Voters,
-  answered: Confirmations['answered'],
+  heartbeatAcks: LeaderTermState['heartbeatAcks'],
   before: ByteString,
 ): readonly number[] {
   for (const list of [voters, outgoing]) {
     const silent = list.filter(
-      (voter) => voter !== leader && (answered.get(voter) ?? emptyByteString) <= before,
+      (voter) => voter !== leader && (heartbeatAcks.get(voter) ?? emptyByteString) <= before,
     );
     if (list.length > 0 && silent.length * 2 >= list.length) return silent;
   }
   return [];
 }
 
-/** Stored changes up to a revision that no read from it on can find: all but the newest of each key, and that one, too, if it is an older delete. */
+/**
+ * Counts the stored changes up to `revision` that no read at or after it can reach. These are all but the
+ * newest change of each key, and the newest too if it is a delete before `revision`.
+ */
 export function unreadableIn(backend: Backend, revision: number): number {
-  /** Per key, whether its newest change is a delete that nobody can ask for any more. */
+  /** By key: whether its newest change is a delete that no watcher can request any more. */
   const newest = new Map<ByteString, boolean>();
   let stored = 0;
   const view = backend.read();

@@ -1,12 +1,13 @@
 /**
- * One member's process on its machine. The member (core/server) is an object: a crash drops it, and a start makes a new one from what the disk
- * has. Everything that reaches it is one input; afterwards the trace is told what changed.
+ * One member's process on its machine. The member (core/server) is an object: a crash discards it, and a
+ * start builds a new one from the disk. Each event that reaches the member is one input, after which its
+ * changes are traced.
  *
  *     scheduleBoot -> boot -> inputs (messages, timers, disk, requests) -> crash | terminate | failed
- *                              pause: inputs wait in their order; resume: they come now
+ *                             pause queues the inputs, and resume delivers them in order
  *
- * Each start and each end counts `incarnation` up, so that a timer or an answer of an earlier life reaches nobody.
- * The machine outlives its processes: the disk keeps what it was given, and the clock goes on, right or wrong.
+ * Every start and every exit increments `incarnation`, so that timers and responses for an earlier process
+ * are dropped. The disk and the clock belong to the machine and outlive its processes.
  */
 import { errors } from '../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../core/api/rpcs.ts';
@@ -37,64 +38,64 @@ import {
 import { dbPath, walDirectory } from '../../../core/server/boot.ts';
 import { type MemberConfig, memberDefaults } from '../../../core/server/config.ts';
 import { Member } from '../../../core/server/member.ts';
-import type { EtcdNetwork, EtcdPorts, PeerAnswer, PeerCall, V2Answer } from '../../../core/server/ports.ts';
+import type { EtcdNetwork, EtcdPorts, PeerResponse, PeerCall, V2Result } from '../../../core/server/ports.ts';
 import { rootName } from '../../../core/store/auth/records.ts';
 import type { AuthInfo } from '../../../core/store/auth/tokens.ts';
-import { type ReadV2, readV2, type V2Request } from '../../../core/store/v2/request.ts';
-import { type DiskWatch, VirtualMachine } from '../../run/machine.ts';
+import { type V2ReadResult, readV2, type V2Request } from '../../../core/store/v2/request.ts';
+import { type DiskObserver, VirtualMachine } from '../../run/machine.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../../world/disk/disk.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type Answering, BookedTokens, dueRefusal, Hearing, likeWatch } from './response_invariants.ts';
+import { type ResponseContext, TrackedTokens, requiredRejection, PeerActivity, likeWatch } from './response_invariants.ts';
 import type { TokenHolder } from './backend_invariants.ts';
 import { ArmedFailpoints } from './failpoints.ts';
 import { inSnapshot } from './invariants.ts';
 import { memberSettingsOf } from './knobs.ts';
 import { Observation, type SyncsDone } from './observation.ts';
-import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
+import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import type { RequestEnvelope, Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from './world.ts';
 
 interface OpenRequest {
   readonly envelope: RequestEnvelope;
-  readonly cameNs: number;
-  /** What anybody knew to be committed when it came. */
+  readonly arrivedNs: number;
+  /** The cluster's highest commit index when the request arrived. */
   readonly committedIndex: number;
 }
 
 interface OpenV2Call {
-  /** Its number among all of the run. */
+  /** The call's number, unique within the run. */
   readonly call: number;
   /** Takes the response of a request that came through the gateway. */
-  readonly respond: ((answer: V2Answer) => void) | undefined;
+  readonly respond: ((response: V2Result) => void) | undefined;
   readonly bytes: number;
-  readonly cameNs: number;
+  readonly arrivedNs: number;
 }
 
-/** The machine and the process of one member: what survives a crash (the disk) and what does not (the member object). */
+/** The machine and the process of one member. The disk survives a crash, and the member object does not. */
 export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
   readonly failpoints = new ArmedFailpoints();
   member: Member | null = null;
   appliedRevision = 1;
-  heardNs = -Infinity;
-  /** When somebody last answered it as a leader, or old answers came once more. */
-  answeredNs = -Infinity;
-  isHandedOver = false;
-  /** When it last sent a heartbeat. */
-  beatNs = -Infinity;
-  toldCommit = 0;
-  /** A put that came while it knew no leader, as long as it has proposed nothing since. */
+  leaderContactNs = -Infinity;
+  /** When the member, as leader, last received an append or heartbeat response, including replayed ones. */
+  followerResponseNs = -Infinity;
+  isLeaderTransfer = false;
+  /** When the member last sent a heartbeat. */
+  heartbeatSentNs = -Infinity;
+  confirmedCommit = 0;
+  /** A put that arrived while the member knew no leader. Cleared by the member's next proposal. */
   unproposed: RequestId | null = null;
-  hearing = new Hearing(this.clock);
-  /** By member: how often it was asked for the hash of its data. */
-  readonly hashesAsked: number[] = [];
-  private tokens: BookedTokens | null = null;
+  peerActivity = new PeerActivity(this.clock);
+  /** By member: how many HashKV requests this member has sent to it. */
+  readonly hashRequestCounts: number[] = [];
+  private tokens: TrackedTokens | null = null;
   /** The receivers of the gateway's watch streams, by stream id. */
   private readonly localStreams = new Map<number, (frame: StreamFrame) => void>();
-  /** It was leader at some time. */
+  /** Whether the member has ever been leader. */
   private hasLed = false;
   private pausedNs = 0;
-  /** The sort of input that is handled now. */
+  /** The kind of the current input. */
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
 
@@ -103,21 +104,21 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
   private observation: Observation;
-  /** What it was asked and has not answered, oldest first. */
+  /** The requests that have no response yet, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
   readonly openV2Calls = new Map<RequestId, OpenV2Call>();
-  /** Watch streams on which it has said something since they last asked for progress. */
-  private readonly answeredStreams = new Set<number>();
+  /** The watch streams on which the member has sent a response since their last progress request. */
+  private readonly respondedStreams = new Set<number>();
   private nextRequest = 1;
-  /** The last request that it has answered without an error. */
+  /** The id of the last request that succeeded. */
   private succeeded = 0;
-  /** The last watch stream that it has closed. */
+  /** The last watch stream that the member closed. */
   private refusedStream = -1;
-  private lastPeerAnswer: PeerAnswer | null = null;
+  private lastPeerResponse: PeerResponse | null = null;
 
-  /** What its program has from the next start on. */
+  /** The injected bugs for the next start. */
   private bugs: BugSwitches;
-  /** What its program has had since its last start. */
+  /** The injected bugs of the current process. */
   startedWith: BugSwitches;
 
   constructor(world: World, transport: Transport, config: MemberConfig) {
@@ -125,7 +126,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     super(
       world.shared,
       config.id,
-      logWatch(world, config.id, syncsDone, (path) => this.named(path)),
+      logWatch(world, config.id, syncsDone, (path) => this.observeRename(path)),
     );
     this.syncsDone = syncsDone;
     this.world = world;
@@ -133,7 +134,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.config = {
       ...config,
       failpoint: (site) => {
-        this.observation.passes(site);
+        this.observation.onFailpoint(site);
         this.failpoints.pass(site);
       },
     };
@@ -143,28 +144,28 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.observation = new Observation(world, this);
   }
 
-  /** The process runs: it has read its disk, hasn't failed. It may be paused. */
+  /** Whether the process is running or paused. */
   get isUp(): boolean {
     return this.member !== null;
   }
 
-  /** It can be asked something now. */
+  /** Whether the member can handle a request now. */
   get serves(): boolean {
     return this.member?.ready === true && !this.paused;
   }
 
-  /** Clients that call it are heard; else its machine refuses them. */
+  /** Whether the client port is open. Otherwise the machine refuses connections. */
   get takesConnections(): boolean {
     return this.member !== null && this.member.ready && this.member.hasJoined;
   }
 
-  /** Of all files of its log. */
+  /** The total size of the WAL segments. */
   get logBytes(): number {
     const names = this.disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
     return names.reduce((sum, name) => sum + this.disk.sizeBytes(`${walDirectory}/${name}`), 0);
   }
 
-  /** The newest snapshot that its process counts as durable. */
+  /** The index of the newest snapshot that the process considers durable. */
   get snapshotIndex(): number {
     return this.observation.snapshotIndex;
   }
@@ -178,7 +179,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return this.member;
   }
 
-  // --- life
+  // --- lifecycle
 
   boot(incarnation: number): void {
     if (incarnation !== this.incarnation) return;
@@ -194,30 +195,33 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       random: this,
       log: this,
     };
-    const { answers } = this.world.invariants;
-    const tokens = new WorldTokens(this, this.world.knob('authTokenTtlSeconds'), {
+    const { responses } = this.world.invariants;
+    const tokens = new SimulatorTokens(this, this.world.knob('authTokenTtlSeconds'), {
       passwordOf: (name) => this.member?.state?.auth.records.users.get(name)?.password,
       hasApplied: (index) => index <= this.requireMember().appliedIndex,
-      onAsked: (isKnown, isOver) => {
-        if (!isKnown) answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
-        else if (isOver) answers.onTaken(this.number, 'token', errors.invalidAuthToken);
+      onTokenPresented: (isKnown, isOver) => {
+        if (!isKnown) responses.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
+        else if (isOver) responses.onWronglyAccepted(this.number, 'token', errors.invalidAuthToken);
       },
     });
     this.tokens = tokens;
-    this.toldCommit = 0;
-    this.hearing = new Hearing(this.clock);
-    this.world.calmFromNs = Infinity;
+    this.confirmedCommit = 0;
+    this.peerActivity = new PeerActivity(this.clock);
+    this.world.stableSinceNs = Infinity;
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     this.handle(Input.start, this.cause, 0, null);
   }
 
-  /** A member goes on alone until that has worked; after that, forgetting what is not committed would lose acknowledged writes. */
+  /**
+   * `forceNewCluster` applies only until the member has been leader. After that, discarding uncommitted
+   * entries could lose acknowledged writes.
+   */
   private startConfig(): MemberConfig {
     const config = this.bugs === this.config.bugs ? this.config : { ...this.config, bugs: this.bugs };
     return this.hasLed ? { ...config, forceNewCluster: false } : config;
   }
 
-  /** The planted bugs of its next start, in the order in which they were switched on. */
+  /** The injected bugs for the next start, in the order in which they were enabled. */
   get plannedBugs(): readonly BugId[] {
     return [...this.bugs];
   }
@@ -226,7 +230,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return this.plannedBugs.some((each) => each === bug);
   }
 
-  /** Another version of the program, at the next start. */
+  /**
+   * Enables or disables an injected bug from the next start on, which models another version of the program.
+   */
   switchBug(bug: string, on: boolean): void {
     if (!isBugId(bug)) return;
     const without = this.plannedBugs.filter((each) => each !== bug);
@@ -250,11 +256,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const electionNs = config.electionTicks * config.heartbeatIntervalMs * nsPerMs;
     const voters = member?.role === 'leader' ? member.configuration : null;
     if (member !== null && voters !== null && world.scheduler.nowNs - this.pausedNs >= electionNs)
-      world.invariants.conduct.onStandstill(this.number, member.term, voters);
+      world.invariants.ordering.onLeaderResumed(this.number, member.term, voters);
     super.resume(cause);
   }
 
-  /** SIGTERM: the process is gone as soon as its member has brought everything to its disk. One that is paused goes on for that. */
+  /** SIGTERM: the process exits once the member has synced everything. A paused process is resumed first. */
   terminate(cause = -1): void {
     if (this.paused) this.resume(cause);
     this.handle(Input.terminate, cause, 0, null);
@@ -265,13 +271,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     super.closeStreams();
   }
 
-  protected forget(): void {
+  protected discardProcess(): void {
     this.transport.watches.memberDown(this.number);
     this.transport.peers.memberDown(this.number);
     this.world.v2Watches.memberDown(this.number);
     this.localStreams.clear();
     this.member = null;
-    this.answeredStreams.clear();
+    this.respondedStreams.clear();
     this.openRequests.clear();
     this.openV2Calls.clear();
   }
@@ -284,87 +290,96 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   message(message: Message, cause: number): void {
-    this.hears(message);
+    this.observeMessage(message);
     this.handle(Input.message, cause, 0, message);
   }
 
-  /** What the invariants must know of a message before it is handled. */
-  private hears(message: Message): void {
+  /** Reports an incoming message to the invariants before the member handles it. */
+  private observeMessage(message: Message): void {
     const { type, from, to, term } = message;
-    const { conduct } = this.world.invariants;
+    const { ordering } = this.world.invariants;
     const { role, state, term: ownTerm } = this.requireMember();
-    if (this.world.wireMode) this.passesDoor(message);
-    this.isHandedOver =
+    if (this.world.wireMode) this.checkValidation(message);
+    this.isLeaderTransfer =
       type === MessageType.timeoutNow || (type === MessageType.vote && (message.context ?? '') !== '');
     const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
-    // Nobody hears who was removed, or what is for another member.
-    const isHeard = to === this.number && state?.membership.get(from) !== undefined;
-    this.hearing.heard(from, isHeard && this.serves);
-    if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
-    if (type === MessageType.heartbeat) this.toldCommit = Math.max(this.toldCommit, message.commit);
-    else if (type === MessageType.app) this.hearsAppend(message);
-    else if (type === MessageType.vote || type === MessageType.preVote) this.hearsVoteRequest(message);
+    // A member ignores messages from removed members and messages addressed to another member.
+    const isAccepted = to === this.number && state?.membership.get(from) !== undefined;
+    this.peerActivity.onReceived(from, isAccepted && this.serves);
+    if (isFromLeader && isAccepted) this.leaderContactNs = this.world.scheduler.nowNs;
+    if (type === MessageType.heartbeat) this.confirmedCommit = Math.max(this.confirmedCommit, message.commit);
+    else if (type === MessageType.app) this.observeAppend(message);
+    else if (type === MessageType.vote || type === MessageType.preVote) this.observeVoteRequest(message);
     if (role !== 'leader') return;
     if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
-      conduct.onAppendAnswer(this.number, term, from, messageIndex(message));
+      ordering.onAppendResponse(this.number, term, from, messageIndex(message));
     if (type === MessageType.appResp || type === MessageType.heartbeatResp)
-      this.answeredNs = this.world.scheduler.nowNs;
+      this.followerResponseNs = this.world.scheduler.nowNs;
     const voters = this.requireMember().configuration;
     if (voters === null) return;
     if (type === MessageType.readIndex)
-      conduct.onReadAsked(this.number, ownTerm, from, message.context, voters);
+      ordering.onReadRequest(this.number, ownTerm, from, message.context, voters);
     else if (type === MessageType.heartbeatResp && term === ownTerm)
-      conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context, voters);
+      ordering.onHeartbeatResponse(this.number, ownTerm, from, message.context, voters);
   }
 
-  /** An append shows nothing to who lacks the entry before it. What it has behind the append may be left from another term. */
-  private hearsAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
+  /**
+   * An append confirms nothing unless its previous entry matches. Entries after the append may be left over
+   * from another term.
+   */
+  private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
     const own = this.requireMember().termAt(index);
-    const shown = own === logTerm || own === inSnapshot ? index + entries.length : 0;
-    this.world.invariants.conduct.onShown(this.number, term, shown);
-    this.toldCommit = Math.max(this.toldCommit, Math.min(commit, shown));
+    const matched = own === logTerm || own === inSnapshot ? index + entries.length : 0;
+    this.world.invariants.ordering.onAppendMatched(this.number, term, matched);
+    this.confirmedCommit = Math.max(this.confirmedCommit, Math.min(commit, matched));
   }
 
-  private hearsVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
+  private observeVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
     const member = this.requireMember();
-    const { conduct } = this.world.invariants;
+    const { ordering } = this.world.invariants;
     const { lastIndex = 0 } = member.status() ?? {};
     const lastTerm = member.termAt(lastIndex);
     if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
-      conduct.onUpToDate(this.number, from, term);
-    // One about a term that has begun deposes nobody.
+      ordering.onUpToDate(this.number, from, term);
+    // A pre-vote for a term that has already begun cannot depose the leader.
     if (type === MessageType.preVote)
-      conduct.onPreVoteAsked(this.number, from, term, term > member.term ? this.unledNs() : Infinity);
+      ordering.onPreVoteRequest(this.number, from, term, term > member.term ? this.leaderSilenceNs() : Infinity);
   }
 
-  /** On a real network a member refuses what can't be true. What its peers really say, and what is not out of date, must pass. */
-  private passesDoor(message: Message): void {
+  /**
+   * On a real network a member rejects messages that fail validation. Checks that this validation accepts
+   * every genuine, current message from a peer.
+   */
+  private checkValidation(message: Message): void {
     const member = this.requireMember();
     const { type, to, term } = message;
-    // Who led before its restart may have lost what it had sent.
+    // A former leader may have lost, in a restart, the entries that this response acknowledges.
     const isLate =
       (term > 0 && term < member.term) || (type === MessageType.appResp && member.role !== 'leader');
     if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
-    const untruth = member.untruthOf(message);
-    if (untruth !== null)
-      this.world.invariants.answers.onRefusal(this.number, messageTypeName(type), untruth, false);
+    const problem = member.invalidMessageReason(message);
+    if (problem !== null)
+      this.world.invariants.responses.onRefusal(this.number, messageTypeName(type), problem, false);
   }
 
-  /** For how long it has not heard from its leader; Infinity if it follows none, or can't tell the time. */
-  private unledNs(): number {
+  /**
+   * Returns the time since the leader's last message, or Infinity if the member has no leader or its clock is
+   * wrong.
+   */
+  private leaderSilenceNs(): number {
     const { role, leader } = this.requireMember();
     const isLed = role === 'follower' && leader !== 0 && this.clock.isTrue;
-    return isLed ? this.world.scheduler.nowNs - this.heardNs : Infinity;
+    return isLed ? this.world.scheduler.nowNs - this.leaderContactNs : Infinity;
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     const arrived: ArrivedSnapshot = { message, database };
-    this.passesDoor(message);
-    this.hearing.heard(message.from);
+    this.checkValidation(message);
+    this.peerActivity.onReceived(message.from);
     if (message.type === MessageType.snap)
-      this.toldCommit = Math.max(this.toldCommit, message.snapshot.metadata.index);
+      this.confirmedCommit = Math.max(this.confirmedCommit, message.snapshot.metadata.index);
     this.handle(Input.snapshot, cause, 0, arrived);
-    this.world.onMoment('snapshotCame', this.number);
+    this.world.onTrigger('snapshotReceived', this.number);
   }
 
   snapshotSent(to: number, incarnation: number, delivered: boolean): void {
@@ -374,48 +389,48 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.handle(Input.snapshotSent, -1, to, delivered);
   }
 
-  peerCall(id: RequestId, from: number, call: PeerCall, cause: number): void {
+  peerRequest(id: RequestId, from: number, call: PeerCall, cause: number): void {
     const arrived: ArrivedCall = { from: nodeId(from), call };
-    this.hearing.heard(from);
-    this.lastPeerAnswer = null;
-    this.handle(Input.peerCall, cause, id, arrived);
+    this.peerActivity.onReceived(from);
+    this.lastPeerResponse = null;
+    this.handle(Input.peerRequest, cause, id, arrived);
     if (call.kind !== 'member_promote' || !this.serves) return;
-    const at = this.answering();
-    if (at !== null) this.world.invariants.answers.onPromotion(at, call.ID, this.lastPeerAnswer);
+    const at = this.responseContext();
+    if (at !== null) this.world.invariants.responses.onPromotion(at, call.ID, this.lastPeerResponse);
   }
 
-  peerAnswer({ from, token, answer, sendEvent }: PeerAnswerEnvelope, incarnation: number): void {
+  peerResponse({ from, token, response, sendEvent }: PeerResponseEnvelope, incarnation: number): void {
     if (incarnation !== this.incarnation || this.member === null) return;
-    this.hearing.heard(from);
-    this.handle(Input.peerAnswer, sendEvent, token, answer);
+    this.peerActivity.onReceived(from);
+    this.handle(Input.peerResponse, sendEvent, token, response);
   }
 
-  /** Something came on a client's watch stream. */
+  /** Handles a frame on a client's watch stream. */
   frame({ stream, frame }: StreamEnvelope): void {
     if (this.member === null) {
       if (frame.kind !== 'closed')
         this.transport.watches.toClient(stream, { kind: 'closed', reason: 'connection refused' });
       return;
     }
-    const asksProgress = frame.kind === 'request' && frame.request.kind === 'progress';
-    const isServed = (asksProgress || frame.kind === 'closed') && this.answeredStreams.delete(stream);
+    const isProgressRequest = frame.kind === 'request' && frame.request.kind === 'progress';
+    const isServed = (isProgressRequest || frame.kind === 'closed') && this.respondedStreams.delete(stream);
     if (frame.kind === 'request' && frame.request.kind === 'create')
-      this.world.invariants.upkeep.onWatchAsked(stream, frame.request.create);
-    if (frame.kind === 'open') this.opens(stream, frame);
+      this.world.invariants.local.onWatchRequested(stream, frame.request.create);
+    if (frame.kind === 'open') this.openStream(stream, frame);
     else this.handle(Input.stream, -1, stream, frame);
-    if (frame.kind === 'closed') this.world.invariants.conduct.onStreamClosed(stream);
+    if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
     if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
-      this.world.onMoment('watchFromPast', this.number);
-    const at = asksProgress && isServed && this.serves ? this.answering() : null;
-    if (at !== null) this.world.invariants.answers.onProgressAsked(at, this.answeredStreams.has(stream));
+      this.world.onTrigger('watchFromPast', this.number);
+    const at = isProgressRequest && isServed && this.serves ? this.responseContext() : null;
+    if (at !== null) this.world.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
   }
 
-  private opens(stream: number, frame: StreamFrame): void {
-    const at = this.serves ? this.answering() : null;
-    const due = at === null ? null : dueRefusal(at, likeWatch, false);
+  private openStream(stream: number, frame: StreamFrame): void {
+    const at = this.serves ? this.responseContext() : null;
+    const due = at === null ? null : requiredRejection(at, likeWatch, false);
     this.handle(Input.stream, -1, stream, frame);
     if (due !== null && this.refusedStream !== stream)
-      this.world.invariants.answers.onTaken(this.number, 'watch', due);
+      this.world.invariants.responses.onWronglyAccepted(this.number, 'watch', due);
   }
 
   protected override onSynced(completion: SyncCompletion, cause: number): void {
@@ -427,16 +442,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { scheduler, invariants } = this.world;
     this.openRequests.set(id, {
       envelope,
-      cameNs: scheduler.nowNs,
+      arrivedNs: scheduler.nowNs,
       committedIndex: invariants.committedIndex,
     });
     const { request, token = emptyByteString } = envelope;
-    const at = this.serves ? this.answering() : null;
+    const at = this.serves ? this.responseContext() : null;
     const due =
-      at === null ? null : dueRefusal(at, request, token !== emptyByteString && token !== worldToken);
+      at === null ? null : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
-    // With a token it may wait for that.
+    // A request with a token may be waiting for the token's entry instead.
     if (
       request.kind === 'put' &&
       isOpen &&
@@ -446,10 +461,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     )
       this.unproposed = id;
     if (due !== null && (isOpen || this.succeeded === id))
-      invariants.answers.onTaken(this.number, request.kind, due);
+      invariants.responses.onWronglyAccepted(this.number, request.kind, due);
     if (request.kind === 'move_leader' && isOpen && at?.state.auth.enabled === false) {
       const { ids } = at.state;
-      invariants.conduct.onTransfer(
+      invariants.ordering.onTransfer(
         this.number,
         ids.local(request.move_leader.targetID),
         at.member.transferee,
@@ -457,7 +472,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
   }
 
-  /** Returns the id of a watch stream from a process on this machine, which sends its frames to `frame`. */
+  /**
+   * Creates a watch stream for a process on this machine and returns its id. The process sends its frames to
+   * `frame`.
+   */
   createLocalStream(receive: (frame: StreamFrame) => void): number {
     const stream = this.transport.watches.allocateId();
     this.localStreams.set(stream, receive);
@@ -470,7 +488,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     else receive(frame);
   }
 
-  /** A program beside the member asks it something by the v2 API. False: the process does not serve now. */
+  /**
+   * Handles a v2 request from a program on the same machine. Returns false if the member does not accept
+   * requests now.
+   */
   v2Request(call: number, request: V2Request, respond?: OpenV2Call['respond']): boolean {
     if (!this.serves) return false;
     const id = requestId(this.nextRequest++);
@@ -478,21 +499,25 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       call,
       respond,
       bytes: request.path.length + request.val.length,
-      cameNs: this.world.scheduler.nowNs,
+      arrivedNs: this.world.scheduler.nowNs,
     });
     this.handle(Input.v2Request, this.world.trace.length - 1, id, request);
     return true;
   }
 
-  /** A program beside the member waits there for changes of the v2 store. Null: the process does not serve now. */
-  v2Watch(request: V2Request): ReadV2 | null {
+  /**
+   * Starts a v2 watch for a program on the same machine. Returns null if the member does not accept requests
+   * now.
+   */
+  v2Watch(request: V2Request): V2ReadResult | null {
     const state = this.serves ? this.member?.state : null;
     return state ? readV2(state.v2, request, this.clock.wallNs()) : null;
   }
 
   /**
-   * One input: afterwards the trace learns what changed, and a member that can't go on is taken down. A failed assertion of the
-   * core is the member's panic, which is a finding; any other exception is a bug of the simulator and ends the run.
+   * Gives the member one input, traces the changes, and ends the process if the member has stopped. A failed
+   * assertion in core is a panic and is reported as a violation. Any other exception is a simulator bug and
+   * aborts the run.
    */
   private handle(input: number, cause: number, token: number, payload: unknown): void {
     this.cause = cause;
@@ -502,9 +527,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.world.invariants.onInput();
     } catch (error) {
       if (error instanceof FailpointCrash) {
-        const row = this.world.shared.say('note', `n${this.number} ${error.message}`, cause);
+        const row = this.world.shared.addEvent('note', `n${this.number} ${error.message}`, cause);
         this.crash(this.disk.hasLied ? 'drop' : 'random', row);
-        this.world.onMoment('failpoint', this.number);
+        this.world.onTrigger('failpoint', this.number);
         return;
       }
       if (!(error instanceof AssertionError)) throw error;
@@ -525,39 +550,39 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
     const { number: from, incarnation } = this;
-    if (call.kind === 'hash_kv') this.hashesAsked[to] = (this.hashesAsked[to] ?? 0) + 1;
+    if (call.kind === 'hash_kv') this.hashRequestCounts[to] = (this.hashRequestCounts[to] ?? 0) + 1;
     this.transport.peers.call(to, this.cause, { from, token, incarnation, call });
   }
 
   sendWatch(stream: number, response: WatchResponse): void {
-    this.answeredStreams.add(stream);
-    this.world.invariants.conduct.onWatchAnswer(this.number, stream, response);
-    this.world.invariants.upkeep.onWatchAnswer(
+    this.respondedStreams.add(stream);
+    this.world.invariants.ordering.onWatchResponse(this.number, stream, response);
+    this.world.invariants.local.onWatchResponse(
       this.number,
       stream,
       response,
       this.config.watchResponseBytesMax,
     );
-    if (response.fragment) this.world.onMoment('fragment', this.number);
+    if (response.fragment) this.world.onTrigger('fragment', this.number);
     this.sendFrame(stream, { kind: 'response', response });
   }
 
   closeWatch(stream: number, reason: string): void {
-    this.answeredStreams.delete(stream);
+    this.respondedStreams.delete(stream);
     this.refusedStream = stream;
-    const at = this.answering();
-    if (at !== null) this.world.invariants.answers.onStreamRefused(at, reason);
+    const at = this.responseContext();
+    if (at !== null) this.world.invariants.responses.onStreamRefused(at, reason);
     this.sendFrame(stream, { kind: 'closed', reason });
   }
 
-  answerPeer(id: RequestId, answer: PeerAnswer): void {
-    if (answer.kind === 'lease_keep_alive' && answer.ttl > 0) this.renewed();
-    this.lastPeerAnswer = answer;
-    this.transport.peers.answer(id, this.cause, answer);
+  respondToPeer(id: RequestId, response: PeerResponse): void {
+    if (response.kind === 'lease_keep_alive' && response.ttl > 0) this.renewed();
+    this.lastPeerResponse = response;
+    this.transport.peers.respond(id, this.cause, response);
   }
 
   send(_to: NodeId, message: Message): void {
-    this.recordPromise(message);
+    this.observeSend(message);
     if (message.type === MessageType.prop) this.unproposed = null;
     this.transport.sendMessage(this.number, this.cause, message);
   }
@@ -565,32 +590,32 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
     if (message.type === MessageType.snap) this.observation.onSnapshotSent(message.snapshot.metadata);
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
-    this.world.onMoment('snapshotSent', this.number);
+    this.world.onTrigger('snapshotSent', this.number);
   }
 
-  /** What others will count on once this message is out must survive a crash. */
-  private recordPromise(message: Message): void {
+  /** Reports an outgoing message to the invariants. Whatever it acknowledges must survive a crash. */
+  private observeSend(message: Message): void {
     const { invariants } = this.world;
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
-      this.observation.relies('acknowledge');
-      invariants.onPromisedAppend(this.number, index, this.requireMember().termAt(index));
+      this.observation.onLogUsed('acknowledge');
+      invariants.onAppendAcknowledged(this.number, index, this.requireMember().termAt(index));
       if (index > this.requireMember().commitIndex)
-        invariants.conduct.onAcknowledged(this.number, message.term, index);
+        invariants.ordering.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
-      this.observation.relies('vote');
-      invariants.onPromisedVote(this.number, message.term, message.to);
-      invariants.conduct.onAgreed(this.number, message.to, message.term);
+      this.observation.onLogUsed('vote');
+      invariants.onVoteGranted(this.number, message.term, message.to);
+      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
     } else if (message.type === MessageType.vote) {
-      invariants.onPromisedVote(this.number, message.term, this.number);
+      invariants.onVoteGranted(this.number, message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
-      this.beatNs = this.world.scheduler.nowNs;
-      invariants.conduct.onHeartbeat(this.number, message.term, message.context);
-      invariants.conduct.onCommitTold(this.number, message.term, message.to, message.commit);
+      this.heartbeatSentNs = this.world.scheduler.nowNs;
+      invariants.ordering.onHeartbeat(this.number, message.term, message.context);
+      invariants.ordering.onCommitSent(this.number, message.term, message.to, message.commit);
     } else if (message.type === MessageType.timeoutNow) {
-      this.observation.onHandOver(message.to, message.term);
+      this.observation.onTimeoutNowSent(message.to, message.term);
     } else if (message.type === MessageType.app) {
-      invariants.conduct.onAppendSent(
+      invariants.ordering.onAppendSent(
         this.number,
         message.term,
         message.to,
@@ -598,45 +623,45 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       );
       if (message.entries.length > 1) {
         const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
-        invariants.upkeep.onAppendSent(this.number, bytes, this.config.messageBytesMax);
+        invariants.local.onAppendSent(this.number, bytes, this.config.messageBytesMax);
       }
     } else if (message.type === MessageType.preVoteResp && !messageReject(message)) {
-      invariants.conduct.onPreVote(this.number, message.to, message.term);
-      invariants.conduct.onAgreed(this.number, message.to, message.term);
+      invariants.ordering.onPreVote(this.number, message.to, message.term);
+      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
     } else if (message.type === MessageType.readIndexResp) {
       const voters = this.requireMember().configuration;
       const { term, to, context } = message;
-      if (voters !== null) invariants.conduct.onReadConfirmed(this.number, term, to, context, voters);
+      if (voters !== null) invariants.ordering.onReadConfirmed(this.number, term, to, context, voters);
     }
   }
 
-  respondV2(request: RequestId, answer: V2Answer): void {
+  respondV2(request: RequestId, response: V2Result): void {
     const open = this.openV2Calls.get(request);
     if (open === undefined) return;
     this.openV2Calls.delete(request);
-    const at = this.answering();
-    if (at !== null && answer.kind === 'refused')
-      this.world.invariants.answers.onV2Refusal(at, open.bytes, answer.reason);
-    if (open.respond === undefined) this.world.v2.answered(open.call, answer);
-    else open.respond(answer);
+    const at = this.responseContext();
+    if (at !== null && response.kind === 'refused')
+      this.world.invariants.responses.onV2Refusal(at, open.bytes, response.reason);
+    if (open.respond === undefined) this.world.v2.onResponse(open.call, response);
+    else open.respond(response);
   }
 
-  private answering(cameNs = this.world.scheduler.nowNs): Answering | null {
+  private responseContext(arrivedNs = this.world.scheduler.nowNs): ResponseContext | null {
     const member = this.requireMember();
     const { state } = member;
     if (state === null) return null;
-    const { scheduler, roster, calmFromNs, machines } = this.world;
+    const { scheduler, roster, stableSinceNs, machines } = this.world;
     const { isTrue } = this.clock;
-    // A client may have added a member for which there is no machine.
+    // A client may have added a member that has no machine.
     const isAllHere = state.membership.list().every(({ id }) => id <= machines);
     return {
       member,
       state,
       config: this.config,
-      waitedNs: isTrue ? scheduler.nowNs - cameNs : Infinity,
+      waitedNs: isTrue ? scheduler.nowNs - arrivedNs : Infinity,
       isRemoved: !roster.members.includes(this.number),
-      hearing: isTrue ? this.hearing : null,
-      calmNs: isTrue && isAllHere ? scheduler.nowNs - calmFromNs : 0,
+      peerActivity: isTrue ? this.peerActivity : null,
+      stableForNs: isTrue && isAllHere ? scheduler.nowNs - stableSinceNs : 0,
     };
   }
 
@@ -644,27 +669,27 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { role, term, configuration } = this.requireMember();
     const { invariants, scheduler } = this.world;
     if (role !== 'leader' || !this.clock.isTrue) return;
-    invariants.conduct.onRenewal(this.number, term, scheduler.nowNs);
-    const isAtOnce = this.input === Input.request || this.input === Input.peerCall;
+    invariants.ordering.onRenewal(this.number, term, scheduler.nowNs);
+    const isAtOnce = this.input === Input.request || this.input === Input.peerRequest;
     if (isAtOnce && configuration !== null)
-      invariants.conduct.onRenewedAtOnce(this.number, term, configuration);
+      invariants.ordering.onRenewedAtOnce(this.number, term, configuration);
   }
 
-  private named(path: string): void {
+  private observeRename(path: string): void {
     if (this.disk.faultsHit === 0)
-      this.world.invariants.conduct.onNamed(this.number, path, this.disk.isUnsynced(path));
+      this.world.invariants.ordering.onRename(this.number, path, this.disk.isUnsynced(path));
   }
 
-  /** What the invariants must know of an answer. */
-  private succeeds({ envelope, cameNs, committedIndex }: OpenRequest, response: ClientResponse): void {
-    const { conduct } = this.world.invariants;
+  /** Reports a successful response to the invariants. */
+  private observeSuccess({ envelope, arrivedNs, committedIndex }: OpenRequest, response: ClientResponse): void {
+    const { ordering } = this.world.invariants;
     const { appliedIndex, term } = this.requireMember();
-    if (isLinearizable(envelope.request)) conduct.onRead(this.number, appliedIndex, committedIndex);
+    if (isLinearizable(envelope.request)) ordering.onRead(this.number, appliedIndex, committedIndex);
     if (response.kind === 'lease_keep_alive')
-      conduct.onLeasePromised(term, response.lease_keep_alive, cameNs);
+      ordering.onLeaseResponse(term, response.lease_keep_alive, arrivedNs);
     if (response.kind !== 'lease_grant') return;
-    conduct.onLeasePromised(term, response.lease_grant, cameNs);
-    this.world.onMoment('lease', this.number);
+    ordering.onLeaseResponse(term, response.lease_grant, arrivedNs);
+    this.world.onTrigger('lease', this.number);
   }
 
   respond(request: RequestId, response: ClientResponse): void {
@@ -675,15 +700,15 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.openRequests.delete(request);
     if (response.kind !== 'error') {
       this.succeeded = request;
-      this.succeeds(open, response);
+      this.observeSuccess(open, response);
     }
-    const at = this.answering(open.cameNs);
-    if (at !== null) this.world.invariants.answers.onAnswer(at, envelope.request, response);
+    const at = this.responseContext(open.arrivedNs);
+    if (at !== null) this.world.invariants.responses.onResponse(at, envelope.request, response);
     if (envelope.respond !== undefined) return envelope.respond(response);
     if (envelope.client === adminEndpoint) {
       if (envelope.call === 0) return;
-      const text = this.world.admin.answered(envelope.call, response);
-      this.world.shared.say('note', `n${this.number} answers: ${text}`, this.cause);
+      const text = this.world.admin.onResponse(envelope.call, response);
+      this.world.shared.addEvent('note', `n${this.number} responds: ${text}`, this.cause);
       return;
     }
     this.transport.sendResponse(this.cause, this.number, envelope.client, {
@@ -707,13 +732,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 }
 
-/** A range that does not say otherwise, or a txn with one. */
+/** Whether the request is a non-serializable range, or a txn that contains one. */
 function isLinearizable(request: ClientRequest): boolean {
   if (request.kind === 'txn') return [...request.txn.success, ...request.txn.failure].some(isLinearizable);
   return request.kind === 'range' && request.range.serializable !== true;
 }
 
-/** What a member can be given. Numbers, not closures: this is the hot path. */
+/** The kinds of input. Numbers avoid allocating closures on this hot path. */
 const Input = {
   start: 0,
   timer: 1,
@@ -722,8 +747,8 @@ const Input = {
   request: 4,
   snapshot: 5,
   snapshotSent: 6,
-  peerCall: 7,
-  peerAnswer: 8,
+  peerRequest: 7,
+  peerResponse: 8,
   stream: 9,
   terminate: 10,
   v2Request: 11,
@@ -739,16 +764,16 @@ interface ArrivedSnapshot {
   readonly database: Uint8Array;
 }
 
-/** What the world itself signs its requests with, as a person who runs the cluster: it may do everything. */
-export const worldToken = fromText('world.0');
+/** The token of the simulator's own requests. It has root's permissions. */
+export const simulatorToken = fromText('world.0');
 
-class WorldTokens extends BookedTokens {
+class SimulatorTokens extends TrackedTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
-    return token === worldToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
+    return token === simulatorToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
   }
 }
 
-/** Gives a member one input; what `token` and `payload` are depends on its sort. */
+/** Gives a member one input. The meaning of `token` and `payload` depends on the input's kind. */
 function giveInput(member: Member, input: number, token: number, payload: unknown): void {
   if (input === Input.message) member.onMessage(payload as Message);
   else if (input === Input.timer) member.onTimer(token);
@@ -765,10 +790,10 @@ function giveRare(member: Member, input: number, token: number, payload: unknown
     const { message, database } = payload as ArrivedSnapshot;
     member.onSnapshot(message, database);
   } else if (input === Input.snapshotSent) member.onSnapshotSent(nodeId(token), payload as boolean);
-  else if (input === Input.peerCall) {
+  else if (input === Input.peerRequest) {
     const { from, call } = payload as ArrivedCall;
     member.onPeerCall(requestId(token), from, call);
-  } else if (input === Input.peerAnswer) member.onPeerAnswer(token, payload as PeerAnswer | null);
+  } else if (input === Input.peerResponse) member.onPeerResponse(token, payload as PeerResponse | null);
   else if (input === Input.terminate) member.stop();
   else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
   else giveFrame(member, token, payload as StreamFrame);
@@ -783,17 +808,17 @@ function giveFrame(member: Member, stream: number, frame: StreamFrame): void {
 
 const clusterId = 1n;
 
-/** Ids of members without a machine are above. */
+/** Members without a machine get ids above this. */
 const machinesMax = 1_000_000;
 
-/** Members that are added later are named by their addresses as the first ones are: http://n4:2380 is n4. */
+/** Derives a new member's id from its peer URL, as for the initial members: http://n4:2380 is n4. */
 function newMemberId(peerUrls: readonly string[]): bigint {
   const [url = ''] = peerUrls;
   const number = /^http:\/\/n(\d+):/.exec(url)?.[1];
   return number === undefined ? BigInt(machinesMax + crc32c(0, toBytes(fromText(url)))) : BigInt(number);
 }
 
-/** What each member of the world is started with; members are named n1, n2, ... */
+/** Returns the configuration of each member. Members are named n1, n2, ... */
 export function memberConfigs(options: WorldOptions): MemberConfig[] {
   const { bugs, member, knobs = {}, imported = [] } = options;
   const machines = options.members + (options.spares ?? 0);
@@ -814,13 +839,14 @@ export function memberConfigs(options: WorldOptions): MemberConfig[] {
     clusterId: imported[0]?.cluster ?? clusterId,
     initialMembers,
     ids: new NodeIdTable(bindings),
-    // One directory of a larger cluster goes on alone; all of them together go on as they are.
+    // A single imported directory becomes a one-member cluster. Several directories continue as the cluster
+    // that they were.
     forceNewCluster: imported.length === 1,
     bugs,
   }));
 }
 
-// --- what the invariants of durable logs hear of its disk
+// --- disk events for the durability invariants
 
 function isLog(path: string): boolean {
   return (
@@ -829,7 +855,7 @@ function isLog(path: string): boolean {
   );
 }
 
-function logWatch(world: World, member: number, done: SyncsDone, onRename: DiskWatch['onRename']): DiskWatch {
+function logWatch(world: World, member: number, done: SyncsDone, onRename: DiskObserver['onRename']): DiskObserver {
   const { logs } = world.invariants;
   return {
     watches: isLog,
@@ -837,7 +863,7 @@ function logWatch(world: World, member: number, done: SyncsDone, onRename: DiskW
     onWrite: () => logs.onWrite(member),
     onSyncStarted(sync) {
       logs.onSyncStarted(member, sync);
-      world.onMoment('sync', member);
+      world.onTrigger('sync', member);
     },
     onSyncDone(path, sync, failed) {
       logs.onSyncDone(member, sync, path, failed);

@@ -1,13 +1,15 @@
 /**
- * What quorums really did, whatever members believe: who holds an entry on disk, who gave a vote, who belongs to the cluster.
+ * Quorum invariants, checked against what actually happened and not what members believe: which disks hold an
+ * entry, which members voted, and which members are in the cluster.
  *
- * An entry is durable where a sync that began after its write was done, unless the disk lied, lost it or failed. So these two differ:
+ * An entry is durable once a sync that started after its write has completed, unless that sync failed or
+ * lied:
  *
- *     n1 (leader)   append 7   sync starts   sync done                  holds entry 7
- *     n2            append 7   sync starts   acknowledges entry 7        does not hold it yet: the leader must not count it
+ *     n1 (leader)   append 7   sync starts   sync done               entry 7 is durable
+ *     n2            append 7   sync starts   acknowledges entry 7    not durable yet
  *     n3            append 7
  *
- * A leader that counts n2 has committed an entry that one crash can take back (Raft thesis 10.2.1).
+ * A leader that counts n2 commits an entry that a single crash can lose (Raft thesis 10.2.1).
  */
 import { assertDefined } from '../../../core/base/assert.ts';
 import { compareNumbers, compareStrings } from '../../../core/base/bytes.ts';
@@ -18,67 +20,80 @@ export const quorumGuarantees = {
   quorumDurable: {
     id: 'raft/commit-quorum',
     guarantee:
-      'When a leader counts an entry as committed, or a client is told, the disks of a quorum really hold it (Raft thesis 10.2.1).',
+      'An entry is durable on a quorum before a leader commits it or a client receives an acknowledgement (Raft thesis 10.2.1).',
   },
   electedByVoters: {
     id: 'raft/election-quorum',
     guarantee:
-      'Whoever leads a term was given the votes of a quorum of those who may vote; learners do not count (Raft paper 5.2, thesis 4.2).',
+      'Every leader was elected by a quorum of the voters. Learners do not count (Raft paper 5.2, thesis 4.2).',
   },
   oneMembership: {
     id: 'raft/membership-agreement',
     guarantee:
-      'After the same change every member knows the same members, also from a snapshot, and nobody who was removed comes back (etcd: Cluster API).',
+      'All members have the same member list after the same change or snapshot, and a removed member never returns (etcd: Cluster API).',
   },
 } as const satisfies Record<string, Property>;
 
-export const standingGuarantees = {
-  goodDisk: {
+export const healthGuarantees = {
+  healthyDisk: {
     id: 'storage/healthy-disk',
     guarantee:
-      'A member whose disk kept all that was synced, and changed nothing, can start and go on (etcd: durability, no panic).',
+      'A member whose disk had no fault can always start and keep running (etcd: durability, no panic).',
   },
 } as const satisfies Record<string, Property>;
 
-type QuorumInvariant = keyof typeof quorumGuarantees | keyof typeof standingGuarantees;
+type QuorumInvariant = keyof typeof quorumGuarantees | keyof typeof healthGuarantees;
 
-/** Says that an invariant is broken. */
-type Tell = (invariant: QuorumInvariant, description: StructuredMessage, members: readonly number[]) => void;
+/** Reports a violation. */
+type ReportViolation = (invariant: QuorumInvariant, description: StructuredMessage, members: readonly number[]) => void;
 
 export interface KnownMember {
   readonly id: number;
   readonly isLearner: boolean;
 }
 
-/** Who votes: a quorum of each list is needed. The second is empty but in a joint configuration. */
+/**
+ * A voter configuration. A quorum of each list is needed. `outgoing` is empty except in a joint
+ * configuration.
+ */
 export interface Voters {
   readonly voters: readonly number[];
   readonly outgoing: readonly number[];
 }
 
-interface Log {
-  /** Terms of the entries by index, as far as this member got them since its start. */
+interface LogState {
+  /**
+   * The term of each entry by index, for the entries that the member has read or appended since its start.
+   */
   readonly terms: number[];
-  /** Everything up to here is in a snapshot. */
+  /** All entries up to this index are in a snapshot. */
   snapshotIndex: number;
   appended: number;
-  /** Last entry whose bytes the disk was given; a log that begins a new file keeps the next ones back meanwhile. */
+  /**
+   * The last entry that was written to the disk. It trails `appended` while the WAL switches to a new
+   * segment.
+   */
   written: number;
-  /** Bytes went to the disk that no append was told of yet. */
-  hasNews: boolean;
+  /** Whether bytes were written whose append has not been reported yet. */
+  hasUnreportedWrite: boolean;
   durable: number;
-  /** Syncs under way, in the order of their start, with the last entry that each covers. */
+  /** The pending syncs in start order, each with the last entry that it covers. */
   readonly syncs: { readonly id: number; covers: number; lost: boolean; donePath: string | null }[];
-  /** Files of which the disk lost something: nothing behind that is durable until it is written again. */
+  /**
+   * The files whose last sync failed or lied. No later entry is durable until they are synced successfully.
+   */
   readonly lostPaths: Set<string>;
 }
 
-/** Nobody's log: of a voter without a machine. */
+/** A member number that has no log. */
 const unknownMember = -1;
 
 export class DurableLogs {
-  private readonly logs: readonly Log[];
-  /** Whether a disk is known to forget what it acknowledged: then the others have to be enough, and it counts as holding it. */
+  private readonly logs: readonly LogState[];
+  /**
+   * Whether a member's disk is allowed to have lost acknowledged entries. Such a member counts as holding
+   * every entry.
+   */
   forgives: (member: number) => boolean = () => false;
 
   constructor(members: number) {
@@ -87,23 +102,23 @@ export class DurableLogs {
       snapshotIndex: 0,
       appended: 0,
       written: 0,
-      hasNews: false,
+      hasUnreportedWrite: false,
       durable: 0,
       syncs: [],
       lostPaths: new Set<string>(),
     }));
   }
 
-  private log(member: number): Log {
-    return this.logs[member] as Log;
+  private log(member: number): LogState {
+    return this.logs[member] as LogState;
   }
 
-  // --- what the member did
+  // --- member events
 
   onAppend(member: number, index: number, term: number): void {
     const log = this.log(member);
     if (index <= log.appended) {
-      // What is there is replaced: a sync that began before was not about this.
+      // Existing entries are replaced, so earlier writes and syncs do not cover the new ones.
       log.durable = Math.min(log.durable, index - 1);
       log.written = Math.min(log.written, index - 1);
       for (const sync of log.syncs) sync.covers = Math.min(sync.covers, index - 1);
@@ -112,14 +127,17 @@ export class DurableLogs {
     log.appended = index;
   }
 
-  /** The entries of one step are appended: the bytes that went to the disk just before were theirs. */
+  /** Called after the appends of one step. The bytes that were just written belong to these entries. */
   onAppended(member: number): void {
     const log = this.log(member);
-    if (log.hasNews) log.written = log.appended;
-    log.hasNews = false;
+    if (log.hasUnreportedWrite) log.written = log.appended;
+    log.hasUnreportedWrite = false;
   }
 
-  /** A durable snapshot took the log's place. Entries up to `lastIndex` came with it, and were synced with its record. */
+  /**
+   * Called when a durable snapshot replaces the log. The entries up to `lastIndex` arrived with it and were
+   * synced with its WAL record.
+   */
   onInstalled(member: number, index: number, lastIndex = index): void {
     const log = this.log(member);
     log.snapshotIndex = index;
@@ -129,8 +147,8 @@ export class DurableLogs {
   }
 
   /**
-   * The member has read its disk: the log begins behind `snapshotIndex`. `isWhole`: the page cache shows what the platter holds, as
-   * after a power loss.
+   * Called when a member has read its log, which begins after `snapshotIndex`. `isWhole` is whether the page
+   * cache equals the platter, as after a power loss.
    */
   onRecovered(
     member: number,
@@ -143,20 +161,20 @@ export class DurableLogs {
     log.snapshotIndex = snapshotIndex;
     log.appended = snapshotIndex + entries.length;
     log.written = log.appended;
-    log.hasNews = false;
+    log.hasUnreportedWrite = false;
     log.syncs.length = 0;
-    // A segment that never got its name holds no entry, and is never synced again.
+    // A segment that was never renamed holds no entry and is never synced again.
     for (const path of log.lostPaths) if (isWhole || path.includes('.tmp')) log.lostPaths.delete(path);
     log.durable = isWhole ? log.appended : Math.min(log.durable, log.appended);
     for (const { index, term } of entries) log.terms[index] = term;
   }
 
-  // --- what its disk did with the log's files
+  // --- disk events on the WAL's files
 
   onWrite(member: number): void {
     const log = this.log(member);
     if (log.written < log.appended) log.written = log.appended;
-    else log.hasNews = true;
+    else log.hasUnreportedWrite = true;
   }
 
   onSyncStarted(member: number, id: number): void {
@@ -164,30 +182,30 @@ export class DurableLogs {
     log.syncs.push({ id, covers: log.written, lost: false, donePath: null });
   }
 
-  /** The disk did not do what this sync asks for, and will not say so. */
+  /** Called when a sync will report success without persisting its data. */
   onSyncLost(member: number, id: number): void {
     for (const sync of this.log(member).syncs) if (sync.id === id) sync.lost = true;
   }
 
-  /** `failed`: the member is told of an error. */
+  /** `failed` is whether the sync reported an error to the member. */
   onSyncDone(member: number, id: number, path: string, failed: boolean): void {
     const log = this.log(member);
     const sync = log.syncs.find((each) => each.id === id);
     if (sync === undefined) return;
     sync.donePath = path;
     sync.lost ||= failed;
-    // What an earlier sync covers may lie in another file, which is not done yet.
+    // Syncs count in start order, because an earlier one may cover another file and still be pending.
     while (typeof log.syncs[0]?.donePath === 'string') this.onNextDone(log);
   }
 
-  private onNextDone(log: Log): void {
-    const { covers, lost, donePath } = assertDefined(log.syncs.shift(), 'a sync that is done');
+  private onNextDone(log: LogState): void {
+    const { covers, lost, donePath } = assertDefined(log.syncs.shift(), 'a completed sync');
     if (lost) log.lostPaths.add(donePath ?? '');
     else log.lostPaths.delete(donePath ?? '');
     if (log.lostPaths.size === 0 && covers > log.durable) log.durable = covers;
   }
 
-  // --- who holds an entry
+  // --- queries
 
   holds(member: number, index: number, term: number): boolean {
     const log = this.logs[member];
@@ -209,38 +227,38 @@ export class DurableLogs {
     return count > voters.length / 2;
   }
 
-  /** Voters on whose disks the entry is not, ascending. */
+  /** Returns the voters on whose disks the entry is not durable, ascending. */
   without({ voters, outgoing }: Voters, index: number, term: number): readonly number[] {
     const all = [...new Set([...voters, ...outgoing])].sort((a, b) => a - b);
     return all.filter((member) => !this.holds(member, index, term));
   }
 }
 
-interface Known {
+interface ReportedMembers {
   readonly text: string;
   readonly member: number;
   readonly ids: readonly number[];
 }
 
-/** Terms whose votes are remembered: an older winner is none any more. */
+/** How many terms of votes are kept. A candidate from an older term cannot still win. */
 const termsKept = 64;
 
-export class Ballots {
+export class ElectionInvariants {
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<QuorumInvariant, number>;
-  /** Per term and candidate: who granted a vote. */
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<QuorumInvariant, number>;
+  /** By term and candidate: the members that granted their vote. */
   private readonly votes = new Map<number, Map<number, Set<number>>>();
-  /** The members after each change, by the change's log index, as the first told. */
-  private readonly known = new Map<number, Known>();
+  /** By log index: the members after that change, as first reported by any member. */
+  private readonly known = new Map<number, ReportedMembers>();
   private newestIndex = 0;
-  /** Who was removed, and by which change. */
+  /** By removed member: the index of the change that removed it. */
   private readonly removedAt = new Map<number, number>();
 
-  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<QuorumInvariant, number>) {
+  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<QuorumInvariant, number>) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
+    this.report = report;
+    this.checkCounts = checkCounts;
   }
 
   onVote(member: number, term: number, candidate: number): void {
@@ -254,9 +272,12 @@ export class Ballots {
     else voters.add(member);
   }
 
-  /** Where the configuration changed in the same step, either may have been counted with. */
+  /**
+   * Checks that a new leader had a quorum of votes. If the configuration changed in the same step, either
+   * `before` or `after` may apply.
+   */
   onLeader(member: number, term: number, before: Voters, after: Voters): void {
-    this.looked.electedByVoters++;
+    this.checkCounts.electedByVoters++;
     const given = this.votes.get(term)?.get(member);
     const votes = (voter: number): boolean => voter === member || given?.has(voter) === true;
     const elects = ({ voters, outgoing }: Voters): boolean =>
@@ -268,15 +289,15 @@ export class Ballots {
     const voters = after.voters.map((each) => this.nameOf(each)).join(', ');
     const description = msg(
       'raft/elected-without-quorum',
-      '{member} leads term {term} by the votes of {votes}; those who vote are {voters}',
+      '{member} became leader of term {term} with the votes of {votes}, but the voters are {voters}',
       { member: this.nameOf(member), term, votes: names, voters },
     );
-    this.tell('electedByVoters', description, [member]);
+    this.report('electedByVoters', description, [member]);
   }
 
-  /** Who is in the cluster after the change at `index`, as one member knows it. */
+  /** Checks one member's view of the cluster after the change at `index`. */
   onMembers(member: number, members: readonly KnownMember[], index: number): void {
-    this.looked.oneMembership++;
+    this.checkCounts.oneMembership++;
     const ids = members.map(({ id }) => id).sort(compareNumbers);
     const text = members
       .map(({ id, isLearner }) => `${this.nameOf(id)}${isLearner ? ' (learner)' : ''}`)
@@ -287,7 +308,7 @@ export class Ballots {
       if (known.text === text) return;
       const description = msg(
         'raft/membership-differs',
-        'after the change at entry {index}, {first} knows the members {expected}, and {member} {actual}',
+        'after the change at entry {index}, {first} has the members {expected}, but {member} has {actual}',
         {
           index,
           first: this.nameOf(known.member),
@@ -296,7 +317,7 @@ export class Ballots {
           actual: text,
         },
       );
-      this.tell('oneMembership', description, [known.member, member]);
+      this.report('oneMembership', description, [known.member, member]);
       return;
     }
     this.known.set(index, { text, member, ids });
@@ -312,10 +333,10 @@ export class Ballots {
       if (removed === undefined) continue;
       const description = msg(
         'raft/removed-member-returned',
-        '{member} was removed by entry {removed} and is back after entry {index}',
+        '{member} was removed by entry {removed}, but is a member again after entry {index}',
         { member: this.nameOf(id), removed, index },
       );
-      this.tell('oneMembership', description, [member]);
+      this.report('oneMembership', description, [member]);
       this.removedAt.delete(id);
     }
   }
@@ -326,47 +347,50 @@ function isMajority(voters: readonly number[], votes: (voter: number) => boolean
 }
 
 interface Membership {
-  /** Raft index of the change that made it. */
+  /** The log index of the change that produced this membership. */
   readonly index: number;
   readonly text: string;
-  /** Who applied that change first. */
+  /** The first member that applied that change. */
   readonly member: number;
 }
 
-export class Standing {
+export class HealthInvariants {
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<QuorumInvariant, number>;
-  /** What the first member to apply each change knew then, oldest first. */
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<QuorumInvariant, number>;
+  /** The membership after each change, as seen by the first member to apply it, oldest first. */
   private readonly memberships: Membership[] = [];
 
-  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<QuorumInvariant, number>) {
+  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<QuorumInvariant, number>) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
+    this.report = report;
+    this.checkCounts = checkCounts;
   }
 
-  /** A member has read its disk. */
+  /** Called when a member has read its disk. */
   onStarted(): void {
-    this.looked.goodDisk++;
+    this.checkCounts.healthyDisk++;
   }
 
-  /** A member stopped by itself, or could not start, although it belongs to the cluster. `faultsHit`: what its disk ever did wrong. */
+  /**
+   * Called when a current member stops on its own or cannot start. `faultsHit` counts the faults that have
+   * taken effect on its disk.
+   */
   onStopped(member: number, reason: string, faultsHit: number): void {
-    this.looked.goodDisk++;
+    this.checkCounts.healthyDisk++;
     if (faultsHit > 0) return;
-    this.tell(
-      'goodDisk',
+    this.report(
+      'healthyDisk',
       msg(
         'storage/failed-on-healthy-disk',
-        "{member} can't go on, though its disk did nothing wrong: {reason}",
+        '{member} failed, although its disk had no fault: {reason}',
         { member: this.nameOf(member), reason },
       ),
       [member],
     );
   }
 
-  /** A member knows these members: after a change at this index, or from a snapshot of it. */
+  /** Checks a member's list of members, after a change at `index` or from a snapshot at `index`. */
   onMembers(member: number, index: number, members: readonly KnownMember[], isChange: boolean): void {
     const text = members
       .map(({ id, isLearner }) => `${this.nameOf(id)}${isLearner ? ' (learner)' : ''}`)
@@ -375,17 +399,17 @@ export class Standing {
     const isNew = isChange && (known === undefined || known.index < index);
     if (isNew && known === this.memberships.at(-1)) this.memberships.push({ index, text, member });
     if (isNew || known === undefined) return;
-    this.looked.oneMembership++;
+    this.checkCounts.oneMembership++;
     if (known.text === text) return;
     const first =
       known.member === member
         ? msg('raft/before', 'before')
         : msg('raft/on-member', 'on {member}', { member: this.nameOf(known.member) });
-    this.tell(
+    this.report(
       'oneMembership',
       msg(
         'raft/member-list-differs',
-        'as of entry {index} {member} knows the members {actual}; {where} they were {expected}',
+        'at entry {index}, {member} has the members {actual}, but {where} they were {expected}',
         { index, member: this.nameOf(member), actual: text, where: first, expected: known.text },
       ),
       known.member === member ? [member] : [known.member, member],

@@ -1,21 +1,24 @@
 /**
- * Everything that can happen to a small raft cluster, to a depth: core/raft as it is, on disks that lose what was not synced, with messages that
- * arrive in any order or never. Breadth first, so that the first violation is one of the nearest.
+ * A bounded model checker for core/raft. It explores every execution of a small cluster up to a depth. Disks
+ * lose unsynced writes, and messages arrive in any order or never. The search is breadth-first, so the first
+ * violation has a shortest path.
  *
- * A world is a few references: the state of each member, the messages on their way, and the past. Whatever is equal is one object, so `===`
- * compares. And a member's next state rests on nothing but its last one and what happens to it: the core does each such step once, and every
- * world in which the same happens shares the result. To depth 11, 38,116 actions are 1,144 steps of the core.
+ * A world (a global state) consists of each member's state, the messages in flight and a history summary
+ * (`Past`). Equal parts are interned, so `===` compares them. A member's next state depends only on its
+ * current state and the action, so each such step runs once and is memoized. At depth 11, 38,116 transitions
+ * need only 1,144 steps.
  *
- *     world 7     n1 leads      n2 voted for n1   n3 knows nothing   MsgApp to n2, MsgVote to n3
- *        |                                           | MsgVote arrives: a new step, which the core does
+ *     world 7     n1 leads      n2 voted for n1   n3 has not voted   MsgApp to n2, MsgVote to n3
+ *        |                                           | MsgVote arrives: a new step, which runs core/raft
  *     world 12    n1 leads      n2 voted for n1   n3 votes           MsgApp to n2
  *
- *     world 9     n1 campaigns  n2 voted for n1   n3 knows nothing   MsgVote to n3
- *        |                                           | MsgVote arrives: a known step
- *     world 15    n1 campaigns  n2 voted for n1   n3 votes           nothing
+ *     world 9     n1 campaigns  n2 voted for n1   n3 has not voted   MsgVote to n3
+ *        |                                           | MsgVote arrives: a memoized step
+ *     world 15    n1 campaigns  n2 voted for n1   n3 votes           no messages
  *
- * The digest of a world is the sum of those of its parts, so that their order does not count. Each part has one for every numbering of the
- * members, and the least sum stands for all worlds that differ only in the members' numbers.
+ * A world's digest is the sum of its parts' digests, so their order does not matter. For symmetry reduction,
+ * each part has a digest for every renumbering of the members, and the smallest sum represents all symmetric
+ * worlds.
  */
 import { fromText, toBytes } from '../../../core/base/bytes.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
@@ -28,60 +31,60 @@ import {
   ExploredNode,
   firstIndex,
   messageText,
-  type Names,
+  type Renumbering,
   nodeText,
   wholeText,
 } from './explored_node.ts';
 
 export interface ExploreOptions {
-  /** 1 to 4: every state is looked at in all numberings of its members. */
+  /** The cluster size, from 1 to 4. Every state is hashed under all permutations of the members. */
   readonly members: number;
-  /** Actions on a path. */
+  /** The maximum number of actions on a path. */
   readonly depth: number;
   readonly bounds: ExploreBounds;
   readonly bugs?: BugSwitches;
-  /** States that are the same but for the members' numbers count as one. Default true. */
+  /** Whether states that differ only in the members' numbers count as one (default true). */
   readonly symmetry?: boolean;
-  /** The search ends when so many different states were seen. */
+  /** The search stops after this many distinct states. */
   readonly statesMax: number;
-  /** False when the time is up. */
-  readonly goOn: () => boolean;
-  readonly onDepth?: (progress: Explored) => void;
+  /** Returns false to stop the search, for example on a timeout. */
+  readonly shouldContinue: () => boolean;
+  readonly onDepth?: (progress: ExploreResult) => void;
 }
 
-export interface Explored {
-  /** Different states, the first included. */
+export interface ExploreResult {
+  /** The number of distinct states, including the initial one. */
   readonly states: number;
-  /** Actions that were done. */
+  /** The number of actions executed. */
   readonly transitions: number;
-  /** Of these, those that led to a state that was known. */
+  /** The number of actions that led to a known state. */
   readonly duplicates: number;
-  /** Every path of so many actions has been followed. */
+  /** All paths of this length have been explored. */
   readonly depth: number;
-  /** States at that depth from which the search has not gone on. 0: there is nothing more within the bounds. */
+  /** The number of unexpanded states at that depth. 0 means that the search is complete within the bounds. */
   readonly frontier: number;
   readonly violation: ExploredViolation | null;
 }
 
 interface ExploredViolation {
-  readonly sentence: string;
-  /** The shortest way to it, an action each. */
+  readonly message: string;
+  /** The shortest path to the violation, one action per element. */
   readonly path: readonly string[];
 }
 
-/** How a world was reached. */
-interface Way {
-  readonly from: Way | null;
+/** How a world was reached, as a linked list of actions. */
+interface PathNode {
+  readonly from: PathNode | null;
   readonly action: Action;
 }
 
-/** A world to go on from. */
+/** A world in the search frontier. */
 interface Visit {
   readonly world: World;
-  readonly way: Way | null;
+  readonly pathNode: PathNode | null;
 }
 
-export function explore(options: ExploreOptions): Explored {
+export function explore(options: ExploreOptions): ExploreResult {
   return new Exploration(options).run();
 }
 
@@ -99,10 +102,10 @@ class Exploration {
     this.worlds = new Worlds(members, bounds, bugs ?? noBugs, symmetry ?? true);
   }
 
-  run(): Explored {
+  run(): ExploreResult {
     const { options, worlds } = this;
     this.seen.add(worlds.digestOf(worlds.first));
-    let frontier: Visit[] = [{ world: worlds.first, way: null }];
+    let frontier: Visit[] = [{ world: worlds.first, pathNode: null }];
     for (let depth = 0; ; depth++) {
       if (depth === options.depth || frontier.length === 0) return this.found(depth, frontier.length);
       options.onDepth?.(this.found(depth, frontier.length));
@@ -115,45 +118,45 @@ class Exploration {
   }
 
   private get over(): boolean {
-    return this.seen.size >= this.options.statesMax || !this.options.goOn();
+    return this.seen.size >= this.options.statesMax || !this.options.shouldContinue();
   }
 
-  /** Follows all that can happen next. False if something broke. */
-  private visit({ world, way: from }: Visit, next: Visit[]): boolean {
+  /** Expands a world. Returns false if it finds a violation. */
+  private visit({ world, pathNode: from }: Visit, next: Visit[]): boolean {
     for (const action of this.worlds.actionsIn(world)) {
       this.transitions++;
       const after = this.worlds.after(world, action);
       if (typeof after === 'string') {
-        this.violation = { sentence: after, path: pathOf({ from, action }) };
+        this.violation = { message: after, path: pathOf({ from, action }) };
         return false;
       }
-      if (this.seen.add(this.worlds.digestOf(after))) next.push({ world: after, way: { from, action } });
+      if (this.seen.add(this.worlds.digestOf(after))) next.push({ world: after, pathNode: { from, action } });
       else this.duplicates++;
     }
     return true;
   }
 
-  private found(depth: number, frontier: number): Explored {
+  private found(depth: number, frontier: number): ExploreResult {
     const { transitions, duplicates, violation } = this;
     return { states: this.seen.size, transitions, duplicates, depth, frontier, violation };
   }
 }
 
-function pathOf(last: Way): string[] {
+function pathOf(last: PathNode): string[] {
   const path: string[] = [];
-  for (let way: Way | null = last; way !== null; way = way.from) path.push(way.action.text);
+  for (let pathNode: PathNode | null = last; pathNode !== null; pathNode = pathNode.from) path.push(pathNode.action.text);
   return path.reverse();
 }
 
-/** 64 bits, in two halves. */
+/** A 64-bit digest as two 32-bit halves. */
 type HalfDigests = readonly [high: number, low: number];
 
-/** A set of digests in one typed array: each stands at the first free place from where its lower half points to. */
+/** A hash set of digests in one typed array, with linear probing on the lower half. */
 class DigestSet {
   size = 0;
   private places = new Int32Array(2 ** 12);
 
-  /** False if it was there. */
+  /** Returns false if the digest was already in the set. */
   add([high, low]: HalfDigests): boolean {
     if (this.size * 4 >= this.places.length) this.grow();
     if (!put(this.places, high, low)) return false;
@@ -185,7 +188,9 @@ function put(places: Int32Array, high: number, low: number): boolean {
 
 // --- worlds
 
-/** How often what costs the world something may happen on one path. Deliveries and syncs are bounded by the depth alone. */
+/**
+ * The maximum count of each kind of action on one path. Deliveries and syncs are limited only by the depth.
+ */
 export interface ExploreBounds {
   readonly timeouts: number;
   readonly proposals: number;
@@ -193,38 +198,38 @@ export interface ExploreBounds {
   readonly duplicates: number;
 }
 
-/** What there is between two actions. It never changes: an action makes a new one. */
+/** A global state. It is immutable: an action creates a new one. */
 export interface World {
   readonly members: readonly Member[];
-  /** What is on its way. Any of it may arrive next, or never: a message that is lost is one that never arrives. */
-  readonly network: readonly Letter[];
+  /** The messages in flight. Any of them may arrive next. A lost message is one that never arrives. */
+  readonly network: readonly InFlightMessage[];
   readonly past: Past;
 }
 
-/** What worlds are made of. For each numbering of the members it has a digest, in two halves. */
+/** A component of a world. It has a digest, as two halves, for each renumbering of the members. */
 interface Part {
   readonly digests: readonly number[];
 }
 
 /** The state of one member. */
 interface Member extends Part {
-  /** Never acts: its copies do. */
+  /** Never mutated. Actions run on clones. */
   readonly node: ExploredNode;
   readonly log: readonly string[];
   readonly steps: Map<Action, Step | string>;
 }
 
-interface Letter extends Part {
+interface InFlightMessage extends Part {
   readonly arrival: Action;
-  /** It arrives, and stays on its way. */
+  /** Delivers the message and also keeps it in flight. */
   readonly duplicate: Action;
 }
 
-/** What all members together have been through. */
+/** The history that the invariants and the bounds need. */
 interface Past extends Part {
-  /** By term, who led in it; 0 for nobody. */
+  /** The leader of each term, or 0. */
   readonly leaders: readonly number[];
-  /** Every entry that any member has ever known to be committed, behind the first index. */
+  /** Every entry after `firstIndex` that any member has known to be committed. */
   readonly committed: readonly Committed[];
   readonly spent: ExploreBounds;
   readonly after: Map<Step, Past | string>;
@@ -232,36 +237,42 @@ interface Past extends Part {
 
 interface Committed {
   readonly entry: string;
-  /** Leaders of later terms must have it. One of an earlier term may still win its election, if the last vote was long on its way. */
+  /**
+   * The term in which the entry was committed. Only leaders of later terms must have it, because a delayed
+   * vote can still elect a leader of an earlier term.
+   */
   readonly inTerm: number;
 }
 
-/** Something that can happen next, always to one member. */
+/** A possible next event, which always affects one member. */
 interface Action {
   readonly at: number;
   readonly text: string;
-  /** What it uses up. */
+  /** The bound that the action counts against. */
   readonly spends: keyof ExploreBounds | null;
-  /** Lets it happen. Returns what the member sends. */
+  /** Applies the action to the node. Returns the messages that it sends. */
   readonly act: (node: ExploredNode) => readonly Message[];
 }
 
-/** What an action made of a member. */
+/** The memoized result of an action on a member's state. */
 interface Step {
   readonly action: Action;
   readonly before: Member;
   readonly member: Member;
-  readonly sent: readonly Letter[];
+  readonly sent: readonly InFlightMessage[];
   readonly changesLog: boolean;
 }
 
-/** All worlds of one search, and the parts that they share. What breaks is told in a sentence, which stands in place of what would follow. */
+/**
+ * The state space of one search, with its interned parts. A transition that violates an invariant returns the
+ * violation's message instead of a world.
+ */
 export class Worlds {
   readonly first: World;
   private readonly bounds: ExploreBounds;
-  private readonly numberings: readonly Names[];
+  private readonly numberings: readonly Renumbering[];
   private readonly members = new Map<string, Member>();
-  private readonly letters = new Map<string, Letter>();
+  private readonly messages = new Map<string, InFlightMessage>();
   private readonly pasts = new Map<string, Past>();
   private readonly own: readonly OwnActions[];
 
@@ -277,7 +288,7 @@ export class Worlds {
     };
   }
 
-  /** All that can happen next. Equal messages count once. */
+  /** Returns all actions that are enabled in a world. Identical messages count once. */
   actionsIn({ members, network, past: { spent } }: World): Action[] {
     const { bounds } = this;
     const actions: Action[] = [];
@@ -308,7 +319,7 @@ export class Worlds {
       ? members.findIndex(({ log }, i) => i !== action.at && !matches(member.log, log))
       : -1;
     if (mismatch >= 0)
-      return `log matching: the logs of n${action.at + 1} and n${mismatch + 1} have an equal entry, and differ before it`;
+      return `log matching: the logs of n${action.at + 1} and n${mismatch + 1} share an entry but differ before it`;
     const arrived = network.findIndex(({ arrival }) => arrival === action);
     return {
       members: members.with(action.at, member),
@@ -317,7 +328,7 @@ export class Worlds {
     };
   }
 
-  /** The core does it, this once. */
+  /** Runs an action in core/raft and memoizes the result. */
   private step(before: Member, action: Action): Step | string {
     const node = cloneState(before.node);
     let step: Step | string;
@@ -337,16 +348,16 @@ export class Worlds {
     const leaders = [...past.leaders];
     while (leaders.length <= raw.term) leaders.push(0);
     if (raw.role === 'leader') leaders[raw.term] ||= id;
-    const news = committedBy(step.member).slice(past.committed.length);
-    const committed = [...past.committed, ...news.map((entry) => ({ entry, inTerm: raw.term }))];
+    const newEntries = committedBy(step.member).slice(past.committed.length);
+    const committed = [...past.committed, ...newEntries.map((entry) => ({ entry, inTerm: raw.term }))];
     const { spends } = step.action;
     const spent = spends === null ? past.spent : { ...past.spent, [spends]: past.spent[spends] + 1 };
-    const next = brokenBy(step, past, leaders) ?? this.past(leaders, committed, spent);
+    const next = findViolation(step, past, leaders) ?? this.past(leaders, committed, spent);
     past.after.set(step, next);
     return next;
   }
 
-  /** Of all worlds that differ only in how members are numbered, the least digest. */
+  /** Returns the smallest digest among all renumberings of the world. */
   digestOf({ members, network, past }: World): HalfDigests {
     let leastHigh = 0;
     let leastLow = 0;
@@ -368,10 +379,10 @@ export class Worlds {
     return [leastHigh, leastLow];
   }
 
-  // --- the parts. Equal ones are one object
+  // --- interned parts
 
   private member(node: ExploredNode): Member {
-    return known(this.members, node.wholeText(), () => ({
+    return intern(this.members, node.wholeText(), () => ({
       node,
       log: node.log().map(entryText),
       steps: new Map(),
@@ -379,8 +390,8 @@ export class Worlds {
     }));
   }
 
-  private letter(message: Message): Letter {
-    return known(this.letters, wholeText(message), () => {
+  private letter(message: Message): InFlightMessage {
+    return intern(this.messages, wholeText(message), () => {
       const { type, from, to, term } = message;
       const text = `${messageTypeName(type)} of term ${term} from n${from} arrives at n${to}`;
       const arrival: Action = {
@@ -401,8 +412,8 @@ export class Worlds {
   }
 
   private past(leaders: readonly number[], committed: readonly Committed[], spent: ExploreBounds): Past {
-    return known(this.pasts, wholeText([leaders, committed, spent]), () => {
-      // Not in which term: members can't tell, so nothing else follows from it.
+    return intern(this.pasts, wholeText([leaders, committed, spent]), () => {
+      // The commit terms are left out: members cannot observe them, so they do not affect later states.
       const entries = committed.map(({ entry }) => entry);
       const digests = this.digests((names) =>
         wholeText([leaders.map((leader) => names[leader]), entries, spent]),
@@ -411,7 +422,7 @@ export class Worlds {
     });
   }
 
-  private digests(textFor: (names: Names) => string): readonly number[] {
+  private digests(textFor: (names: Renumbering) => string): readonly number[] {
     return this.numberings.flatMap((names) => {
       const digest = new Digest();
       digest.foldText(textFor(names));
@@ -420,18 +431,18 @@ export class Worlds {
   }
 }
 
-function known<Kind extends Part>(parts: Map<string, Kind>, text: string, make: () => Kind): Kind {
+function intern<Kind extends Part>(parts: Map<string, Kind>, text: string, make: () => Kind): Kind {
   const part = parts.get(text) ?? make();
   parts.set(text, part);
   return part;
 }
 
-/** What a member does without a message. */
+/** The actions of a member that need no message. */
 interface OwnActions {
   readonly sync: Action;
   readonly timeout: Action;
   readonly crash: Action;
-  /** One for each that is still to come: every write is another. */
+  /** One action per allowed proposal, each with different data. */
   readonly proposals: readonly Action[];
 }
 
@@ -447,11 +458,11 @@ function ownActions(id: NodeId, bounds: ExploreBounds): OwnActions {
     },
   });
   return {
-    sync: { at, text: `the disk of n${id} has what was written`, spends: null, act: (node) => node.sync() },
+    sync: { at, text: `the disk of n${id} completes its sync`, spends: null, act: (node) => node.sync() },
     timeout: action(`n${id} campaigns`, 'timeouts', ({ raw }) => {
       raw.campaign();
     }),
-    crash: action(`n${id} loses power and starts again`, 'crashes', (node) => {
+    crash: action(`n${id} loses power and restarts`, 'crashes', (node) => {
       node.crash();
     }),
     proposals: Array.from({ length: bounds.proposals }, (_, i) =>
@@ -462,10 +473,10 @@ function ownActions(id: NodeId, bounds: ExploreBounds): OwnActions {
   };
 }
 
-// --- what must hold: the properties of the Raft paper's figure 3
+// --- invariants: the properties in figure 3 of the Raft paper
 
-/** What a step from a world with this past has broken: a sentence, or null. */
-function brokenBy({ before, member }: Step, past: Past, leaders: readonly number[]): string | null {
+/** Returns the message of the invariant that a step violates, or null. */
+function findViolation({ before, member }: Step, past: Past, leaders: readonly number[]): string | null {
   const { id, raw } = member.node;
   if (raw.role === 'leader') {
     const other = leaders[raw.term];
@@ -481,7 +492,7 @@ function brokenBy({ before, member }: Step, past: Past, leaders: readonly number
     (entry, at) => entry !== (past.committed[at]?.entry ?? entry),
   );
   if (differs >= 0)
-    return `state machine safety: n${id} takes another entry for committed at ${differs + firstIndex + 1} than was`;
+    return `state machine safety: n${id} commits a different entry at index ${differs + firstIndex + 1} than was committed before`;
   return null;
 }
 
@@ -489,7 +500,7 @@ function committedBy({ log, node }: Member): readonly string[] {
   return log.slice(0, node.raw.commitIndex - firstIndex);
 }
 
-/** If two logs have the same entry at an index, they are the same up to it. */
+/** Checks log matching: if two logs have the same entry at an index, they are identical up to it. */
 function matches(one: readonly string[], other: readonly string[]): boolean {
   let same = true;
   for (let at = 0; at < Math.min(one.length, other.length); at++) {
@@ -500,8 +511,8 @@ function matches(one: readonly string[], other: readonly string[]): boolean {
   return true;
 }
 
-/** All numberings of so many members; the first leaves every number as it is. */
-export function numberingsOf(members: number): Names[] {
+/** Returns all renumberings of the members. The first is the identity. */
+export function numberingsOf(members: number): Renumbering[] {
   const permuted = (items: readonly number[]): number[][] =>
     items.length === 0
       ? [[]]

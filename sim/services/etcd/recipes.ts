@@ -1,4 +1,7 @@
-/** The client recipes of docs/reference/recipes.md, wrapped so that a call without `yield*` is reported with its line. */
+/**
+ * The client recipes of docs/reference/recipes.md, wrapped so that a call without `yield*` is reported with
+ * its line.
+ */
 import * as barrier from '../../../core/client/recipes/barrier.ts';
 import * as election from '../../../core/client/recipes/election.ts';
 import * as follow from '../../../core/client/recipes/follow.ts';
@@ -66,9 +69,9 @@ export const openSession = script<typeof session.openSession>(function* (...args
 }, 'openSession');
 /** Writes a version of a configuration, for `ConfigFollower`. */
 export const publish = script(follow.publish, 'publish');
-/** Puts an instance on a service's list, for as long as its session lives. */
+/** Registers an instance of a service for the lifetime of its session. */
 export const register = script(follow.register, 'register');
-/** Takes it off. */
+/** Removes an instance that `register` added. */
 export const unregister = script(follow.unregister, 'unregister');
-/** Runs a transaction, again if what it read has changed. */
+/** Runs a transaction, and retries it if the keys that it read have changed. */
 export const transact = script(stm.transact, 'transact');

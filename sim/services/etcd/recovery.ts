@@ -1,6 +1,9 @@
 /**
- * The end of every run. Faults end, first for a random quorum alone, which must make progress without the others; then for all: a client gets a
- * write through and reads every key, and all members come to the same state. Liveness is promised only here, for before anything may fail.
+ * The recovery phase at the end of every run:
+ *
+ * 1. Faults are healed for a random quorum only, which must make progress without the other members.
+ * 2. All faults are healed. A client must complete a write and read every key.
+ * 3. All members must converge to the same state.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Member } from '../../../core/server/member.ts';
@@ -16,40 +19,43 @@ import {
   clientTimeoutMs,
   convergenceTimeoutMs,
   livenessTimeoutMs,
-  unpromisedTimeoutMs,
+  unguaranteedTimeoutMs,
 } from './limits.ts';
-import { whoWaits } from './liveness.ts';
+import { explainNoProgress } from './liveness.ts';
 import type { WorkloadClient } from './scenario.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
-/** How the end of a run went: whether the healed cluster made progress and agreed. */
-export interface Finale {
-  /** False when an invariant had broken before: then neither progress nor agreement can be asked for. */
-  readonly judged: boolean;
-  /** Null if a write and a read of every key succeeded in time, else why not. */
+/** The result of the recovery phase: whether the healed cluster made progress and converged. */
+export interface RecoveryResult {
+  /** False if an invariant was violated earlier. Progress and convergence are then not checked. */
+  readonly checked: boolean;
+  /** Null if a write and a read of every key succeeded in time. Otherwise the reason. */
   readonly stalled: StructuredMessage | null;
-  /** If not, or if members ended apart: who waited for what, a line each. */
+  /** If the cluster made no progress or diverged: what each member was waiting for, one line each. */
   readonly waiting: readonly StructuredMessage[];
-  /** Null if all members ended with the same log and state, else how they differ. */
+  /** Null if all members ended with the same log and state. Otherwise the difference. */
   readonly diverged: StructuredMessage | null;
-  /** Members that don't run, and are not asked for agreement, because their copies are damaged for good. */
+  /** The members that are down with permanent disk damage, and so are exempt from convergence. */
   readonly lost: readonly number[];
 }
 
-/** How often each member of a quorum is asked, whose answers to clients tell nothing. */
+/** How often `probeWithReads` sends each member a read. */
 const readEveryMs = 500;
 
-/** A clean stop is a few syncs long. */
+/** How long to wait for a graceful stop, which takes a few syncs. */
 const stopTimeoutMs = 5000;
 
-/** The cluster's part of the recovery phase and of the final reads. The runner calls the methods in this order. */
+/**
+ * The cluster's part of the recovery phase and of the final reads. The runner calls the methods in this
+ * order.
+ */
 export class Recovery {
   /** Null until the final reads are done. */
-  result: Finale | null = null;
+  result: RecoveryResult | null = null;
   /** Whether the workload sent a request. The final reads do not count. */
   hasRequested = false;
   private readonly cluster: Cluster;
-  private quorumStall: Progress | null = null;
+  private quorumStall: ProgressResult | null = null;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -58,7 +64,7 @@ export class Recovery {
   checkQuorumAlone(workloadContinues: boolean): void {
     const { cluster } = this;
     const { clients, violations, world } = cluster;
-    this.hasRequested = clients.some(({ hasAsked }) => hasAsked);
+    this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
     // This partition is not in the fault schedule, so it must not affect other services.
     if (violations.length === 0 && world.machines === world.shared.sizes.machines)
@@ -80,14 +86,14 @@ export class Recovery {
   }
 }
 
-function finalReads(cluster: Cluster, quorumStall: Progress | null): Finale {
-  untilAnswered(cluster);
+function finalReads(cluster: Cluster, quorumStall: ProgressResult | null): RecoveryResult {
+  waitForPendingCalls(cluster);
   const { stalled, waiting } = quorumStall ?? probe(cluster);
-  const { copies } = cluster.faultSchedule;
+  const { copies } = cluster.faultContext;
   const lost = (): readonly number[] => copies.lostMembers();
   if (cluster.violations.length > 0) {
     return {
-      judged: false,
+      checked: false,
       stalled: null,
       waiting,
       diverged: null,
@@ -100,8 +106,8 @@ function finalReads(cluster: Cluster, quorumStall: Progress | null): Finale {
   });
   const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
   if (diverged === null) auditAll(cluster);
-  const why = stalled === null && diverged !== null ? whoWaits(cluster) : waiting;
-  return { judged: true, stalled, waiting: why, diverged, lost: lost() };
+  const why = stalled === null && diverged !== null ? explainNoProgress(cluster) : waiting;
+  return { checked: true, stalled, waiting: why, diverged, lost: lost() };
 }
 
 function windDown(cluster: Cluster, windDownMs: number): boolean {
@@ -114,70 +120,73 @@ function windDown(cluster: Cluster, windDownMs: number): boolean {
   return inTime;
 }
 
-/** Calls that are under way get their answers, or time out. */
-function untilAnswered(cluster: Cluster): void {
+/** Runs until all pending calls have returned or timed out. */
+function waitForPendingCalls(cluster: Cluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
   const { nowNs } = cluster.world.scheduler;
   if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
 }
 
-interface Progress {
+interface ProgressResult {
   readonly stalled: StructuredMessage | null;
   readonly waiting: readonly StructuredMessage[];
 }
 
 /**
- * With a random quorum well, and everybody else as they are and cut off, a write must come through; if the clients' scripts go on, a
- * read must. Null if it does, or can't be asked.
+ * Heals a random quorum and partitions it from the other members. The quorum must then complete a write, or a
+ * read if the workload is still running. Returns null if it does, or if the check does not apply.
  */
-function quorumAlone(cluster: Cluster, scriptsGoOn: boolean): Progress | null {
+function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResult | null {
   const quorum = drawQuorum(cluster);
   if (quorum === null) return null;
   heal(cluster, quorum);
   const others = cluster.members.filter((member) => !quorum.includes(member));
-  // Clients, too: one that is content with a member that knows nobody would ask it for ever.
-  const well = [...quorum, ...cluster.clients.map((_, index) => cluster.endpointOfClient(index + 1))];
-  cluster.injector.applyUnrecorded({ kind: 'cut', from: well, to: others });
-  cluster.injector.applyUnrecorded({ kind: 'cut', from: others, to: well });
+  // Partition the clients too. Otherwise a client could keep retrying on a member outside the quorum forever.
+  const healthy = [...quorum, ...cluster.clients.map((_, index) => cluster.endpointOfClient(index + 1))];
+  cluster.injector.applyUnrecorded({ kind: 'partition', from: healthy, to: others });
+  cluster.injector.applyUnrecorded({ kind: 'partition', from: others, to: healthy });
   const names = quorum.map((member) => `n${member}`);
-  const when = msg('progress/quorum-only', 'with the quorum {quorum} well and the others cut off', {
+  const when = msg('progress/quorum-only', 'with the quorum {quorum} healthy and the other members partitioned from it', {
     quorum: names,
   });
-  if (scriptsGoOn) return askForRead(cluster, quorum, when);
-  untilAnswered(cluster);
-  const progress = ask(cluster, [], when);
+  if (workloadContinues) return probeWithReads(cluster, quorum, when);
+  waitForPendingCalls(cluster);
+  const progress = probeWithClient(cluster, [], when);
   return progress.stalled === null ? null : progress;
 }
 
 /**
- * One of these must answer a read, before which a leader has to hear from its quorum. A write would come between the scripts and what
- * they expect.
+ * Checks that one of these members serves a linearizable read, which requires a leader with a quorum. A write
+ * is not used because it could disturb the running workload.
  */
-function askForRead(cluster: Cluster, quorum: readonly number[], when: StructuredMessage): Progress | null {
+function probeWithReads(cluster: Cluster, quorum: readonly number[], when: StructuredMessage): ProgressResult | null {
   const { admin, scheduler } = cluster.world;
   const calls: number[] = [];
-  const answered = (): boolean => calls.some((call) => admin.answer(call) === 'ok');
+  const succeeded = (): boolean => calls.some((call) => admin.resultOf(call) === 'ok');
   for (let passedMs = 0; passedMs < livenessTimeoutMs; passedMs += readEveryMs) {
-    calls.push(...quorum.map((member) => cluster.faultSchedule.askForRead(member, finalKey)));
-    cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, answered);
-    if (answered()) return null;
+    calls.push(...quorum.map((member) => cluster.faultContext.sendRead(member, finalKey)));
+    cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, succeeded);
+    if (succeeded()) return null;
   }
-  const stalled = msg('progress/no-read', 'no member could answer a read {within} {when}; {leadership}', {
+  const stalled = msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
     within,
     when,
-    leadership: whoLeads(cluster),
+    leadership: describeLeadership(cluster),
   });
-  return { stalled, waiting: whoWaits(cluster) };
+  return { stalled, waiting: explainNoProgress(cluster) };
 }
 
-/** Undoes only what was done, so that the timeline of a calm run ends calmly; of members and their disks, only with these. */
+/**
+ * Heals all links and clients, and the machines in `only`. It undoes only active faults, so a fault-free run
+ * gets no extra events.
+ */
 function heal(
   cluster: Cluster,
   only: readonly number[] = cluster.processes.map(({ number }) => number),
 ): void {
-  const { injector, faultSchedule } = cluster;
+  const { injector, faultContext } = cluster;
   injector.restore();
-  for (const members of faultSchedule.copies.swappedPairs()) {
+  for (const members of faultContext.copies.swappedPairs()) {
     if (!members.every((member) => only.includes(member))) continue;
     for (const member of members) if (cluster.disk(member).hasUnsynced()) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'diskSwap', members });
@@ -189,18 +198,18 @@ function heal(
     injector.restoreMachine(member);
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
     if (cluster.processes[member - 1]?.member?.isStopping === true) stopping.push(member);
-    // Under its old id a member must not come back without what it had acknowledged (etcd: already been bootstrapped).
-    if (cluster.isUp(member) || faultSchedule.copies.isWiped(member)) continue;
-    // Who was removed, or was never added, is nobody.
+    // A wiped member must not rejoin under its old id (etcd: "already been bootstrapped").
+    if (cluster.isUp(member) || faultContext.copies.isWiped(member)) continue;
+    // Do not start a machine that was removed or never added.
     if (!cluster.members.includes(member)) continue;
-    // The page cache of a machine whose process stopped by itself may show what the disk has not got.
+    // After a failed sync, the page cache may hold data that the disk does not.
     if (disk.hidesLoss) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'restart', member });
   }
   if (stopping.length > 0) startWhenStopped(cluster, stopping);
 }
 
-/** Who was asked to stop comes to its end first. */
+/** Waits for members that are stopping gracefully, then restarts them. */
 function startWhenStopped(cluster: Cluster, members: readonly number[]): void {
   const stopped = (): boolean => members.every((member) => !cluster.isUp(member));
   if (!stopped()) cluster.run(cluster.world.scheduler.nowNs + stopTimeoutMs * nsPerMs, stopped);
@@ -213,18 +222,18 @@ function powerOff(cluster: Cluster, member: number): void {
   cluster.injector.applyUnrecorded({ kind: 'crash', member, mode: 'drop' });
 }
 
-function probe(cluster: Cluster): Progress {
+function probe(cluster: Cluster): ProgressResult {
   const when = msg('progress/after-healing', 'after healing');
-  if (cluster.clients.length > 0) return ask(cluster, cluster.keysUsed(), when);
-  return askForRead(cluster, cluster.members, when) ?? { stalled: null, waiting: [] };
+  if (cluster.clients.length > 0) return probeWithClient(cluster, cluster.keysUsed(), when);
+  return probeWithReads(cluster, cluster.members, when) ?? { stalled: null, waiting: [] };
 }
 
-/** One client must get a write through and read these keys. */
-function ask(cluster: Cluster, keys: readonly string[], when: StructuredMessage): Progress {
+/** Checks that a client can complete a write and read these keys. */
+function probeWithClient(cluster: Cluster, keys: readonly string[], when: StructuredMessage): ProgressResult {
   const [client] = cluster.clients;
   if (client === undefined) return { stalled: msg('progress/no-client', 'there is no client'), waiting: [] };
   const { scheduler } = cluster.world;
-  // Some runs draw less patience than a write takes between members that are far apart.
+  // Some knobs make the client timeout shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.violations.length > 0 ? brokenTimeoutMs : livenessTimeoutMs;
@@ -239,21 +248,23 @@ function ask(cluster: Cluster, keys: readonly string[], when: StructuredMessage)
     action: what,
     within,
     when,
-    leadership: whoLeads(cluster),
+    leadership: describeLeadership(cluster),
   });
-  return { stalled, waiting: whoWaits(cluster) };
+  return { stalled, waiting: explainNoProgress(cluster) };
 }
 
 const within = msg('progress/within', 'within {seconds} s', { seconds: livenessTimeoutMs / 1000 });
 
-function whoLeads(cluster: Cluster): StructuredMessage {
+function describeLeadership(cluster: Cluster): StructuredMessage {
   const leader = cluster.leader();
   return leader === 0
-    ? msg('progress/no-leader', 'nobody leads')
-    : msg('progress/leader', '{leader} leads', { leader: `n${leader}` });
+    ? msg('progress/no-leader', 'there is no leader')
+    : msg('progress/leader', '{leader} is the leader', { leader: `n${leader}` });
 }
 
-/** Writes one key, then reads all: the history's last word on every acknowledged write. */
+/**
+ * Writes one key, then reads all keys, so that the history shows whether every acknowledged write survived.
+ */
 function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
   for (;;) {
     const put = yield* client.put(finalKey, 'done');
@@ -270,28 +281,31 @@ function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
 }
 
 /**
- * A random quorum of the voters, for a time in which only they are well: the others stay as they are, and are cut off, so that what they
- * lack or still say helps and hinders nobody (TigerBeetle's simulator ends its runs so). Null where that asks nothing: all is well
- * already, a quorum is everybody, or too few copies are whole.
+ * Picks a random quorum of voters that must make progress while the other members stay faulty and
+ * partitioned. TigerBeetle's simulator ends its runs the same way.
  *
- * Neither is it asked after the members were changed: a change that is in somebody's log, and not known yet, may need more of them.
+ * Returns null if the check would prove nothing or is not guaranteed to pass:
+ *
+ * - The cluster is already healthy, or the quorum would be all voters.
+ * - Too few copies of the log are intact.
+ * - The membership may have changed. An uncommitted change in some log could require a larger quorum.
  */
 export function drawQuorum(cluster: Cluster): readonly number[] | null {
-  const { world, injector, faultSchedule } = cluster;
+  const { world, injector, faultContext } = cluster;
   const { voters } = world.roster;
   const size = Math.floor(voters.length / 2) + 1;
-  if (size === voters.length || isWell(cluster) || injector.record.some(changesMembers)) return null;
-  const { atlas } = faultSchedule.copies;
+  if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
+  const { atlas } = faultContext.copies;
   const whole = voters.filter(
-    (voter) => atlas.harmAt(voter) === null && !faultSchedule.copies.isWiped(voter),
+    (voter) => atlas.harmAt(voter) === null && !faultContext.copies.isWiped(voter),
   );
   if (atlas.exceeded || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);
 }
 
-/** Everybody runs, and everybody reaches everybody. */
-function isWell({ world, processes, members }: Cluster): boolean {
+/** Whether all members are running and no link is partitioned. */
+function isHealthy({ world, processes, members }: Cluster): boolean {
   if (world.network.disturbed().length > 0) return false;
   return processes.every(
     ({ number, member, paused, disk }) =>
@@ -299,17 +313,17 @@ function isWell({ world, processes, members }: Cluster): boolean {
   );
 }
 
-function changesMembers(intervention: ScheduledFault): boolean {
-  if (intervention.kind === 'hostile') return intervention.asAdmin === true;
-  return intervention.kind === 'admin' && intervention.request !== 'moveLeader';
+function changesMembers(fault: ScheduledFault): boolean {
+  if (fault.kind === 'hostile') return fault.asAdmin === true;
+  return fault.kind === 'admin' && fault.request !== 'moveLeader';
 }
 
-interface Up {
+interface RunningMember {
   readonly number: number;
   readonly member: Member;
 }
 
-function up({ processes, members }: Cluster): Up[] {
+function runningMembers({ processes, members }: Cluster): RunningMember[] {
   return processes.flatMap(({ number, member }) =>
     member === null || !members.includes(number) ? [] : [{ number, member }],
   );
@@ -319,19 +333,22 @@ function auditAll(cluster: Cluster): void {
   const { audit } = cluster.world.invariants;
   for (const { member, disk, config, tokenHolders } of cluster.processes) {
     if (member === null || disk.faultsHit > 0 || !cluster.members.includes(config.id)) continue;
-    audit.lookAtAll(member, config, tokenHolders);
-    audit.lookAtLog(config.id, disk);
+    audit.checkAll(member, config, tokenHolders);
+    audit.checkLog(config.id, disk);
   }
-  cluster.noteViolations();
+  cluster.traceViolations();
 }
 
-/** Null if every watcher of every member was handed all that the store did (etcd: Watch API, reliable), else who was not. */
+/**
+ * Returns null if every watcher on every member has caught up (etcd: Watch API, reliable). Otherwise names
+ * the member whose watchers lag.
+ */
 export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
-  for (const { number, member } of up(cluster)) {
+  for (const { number, member } of runningMembers(cluster)) {
     const watches = member.state?.watches;
     const count = watches === undefined ? 0 : watches.unsyncedCount + watches.victimCount;
     if (count > 0)
-      return msg('convergence/lagging-watchers', '{watchers} of {member} did not come to the last revision', {
+      return msg('convergence/lagging-watchers', '{watchers} of {member} did not catch up to the latest revision', {
         member: `n${number}`,
         watchers:
           count === 1
@@ -342,14 +359,17 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
   return null;
 }
 
-/** Waits for the time of convergence, and again as long as watchers come nearer: some runs let them catch up by one revision a second. */
+/**
+ * Waits for the convergence timeout, and repeats that as long as watchers make progress. With some knobs they
+ * catch up by only one revision per second.
+ */
 function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
-  if (cluster.faultSchedule.copies.safetyLostNs >= 0)
-    return wait(cluster.world.scheduler.nowNs + unpromisedTimeoutMs * nsPerMs);
+  if (cluster.faultContext.copies.safetyLostNs >= 0)
+    return wait(cluster.world.scheduler.nowNs + unguaranteedTimeoutMs * nsPerMs);
   for (let before = Infinity; ;) {
     wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);
     let behind = 0;
-    for (const { member } of up(cluster)) {
+    for (const { member } of runningMembers(cluster)) {
       for (const { state, minRevision } of member.state?.watches.watchers() ?? [])
         if (state !== 'synced') behind += Math.max(1, (member.store?.currentRevision ?? 0) + 2 - minRevision);
     }
@@ -358,34 +378,37 @@ function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void)
   }
 }
 
-/** How often it is looked again whether a watch has heard of everything. */
-const watchLookMs = 100;
+/** How often to poll whether all watches have received their events. */
+const watchPollMs = 100;
 
-/** Null if in time every open watch hears of the last change in its range, else which one does not (etcd: Watch API, reliable). */
+/**
+ * Returns null if every open watch receives the last change in its range in time (etcd: Watch API, reliable).
+ * Otherwise names one that does not.
+ */
 function silentWatch(cluster: Cluster): StructuredMessage | null {
   const { scheduler } = cluster.world;
   const silent = (): RecordedWatch | undefined =>
-    cluster.clients.flatMap(({ openWatches }) => openWatches).find((watch) => owedTo(cluster, watch) > 0);
+    cluster.clients.flatMap(({ openWatches }) => openWatches).find((watch) => missingRevision(cluster, watch) > 0);
   whileWatchersCatchUp(cluster, (untilNs) => {
     while (scheduler.nowNs < untilNs && silent() !== undefined)
-      cluster.run(scheduler.nowNs + watchLookMs * nsPerMs);
+      cluster.run(scheduler.nowNs + watchPollMs * nsPerMs);
   });
   const watch = silent();
   if (watch === undefined) return null;
   return msg(
     'convergence/silent-watch',
-    'watch {watch} of {client} fell silent: it never heard of revision {revision}',
-    { watch: watch.id, client: watch.client ?? null, revision: owedTo(cluster, watch) },
+    'watch {watch} of {client} never received revision {revision}',
+    { watch: watch.id, client: watch.client ?? null, revision: missingRevision(cluster, watch) },
   );
 }
 
-/** The last revision with a change that the watch is to hear of, if it has not; else 0. */
-function owedTo(cluster: Cluster, { request, responses }: RecordedWatch): number {
-  const store = up(cluster)[0]?.member.store;
+/** Returns the last revision with an event that the watch should have received but has not, or 0. */
+function missingRevision(cluster: Cluster, { request, responses }: RecordedWatch): number {
+  const store = runningMembers(cluster)[0]?.member.store;
   const created = responses[0]?.response;
   if (store === null || store === undefined || created === undefined) return 0;
   const start = startRevisionOf(request);
-  const heard = responses.slice(1).reduce(
+  const received = responses.slice(1).reduce(
     (most, { response: { events, header } }) => {
       return Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision);
     },
@@ -393,31 +416,31 @@ function owedTo(cluster: Cluster, { request, responses }: RecordedWatch): number
   );
   const from = firstKeyOf(request);
   const { range_end, filters = [] } = request;
-  let owed = 0;
-  store.visitChanges(Math.max(heard + 1, store.compactRevision, 1), store.currentRevision + 1, (change) => {
+  let missing = 0;
+  store.visitChanges(Math.max(received + 1, store.compactRevision, 1), store.currentRevision + 1, (change) => {
     const isWanted = !filters.includes(change.tombstone ? 'NODELETE' : 'NOPUT');
-    if (isWanted && inRange(change.kv.key, from, range_end)) owed = change.revision.main;
+    if (isWanted && inRange(change.kv.key, from, range_end)) missing = change.revision.main;
     return true;
   });
-  return owed;
+  return missing;
 }
 
 /**
- * Null if members that have all applied the same give the same HashKV, and none has lost something readable to a compaction; else what is
- * wrong. It reads what is stored, byte by byte, where the digest of the state only follows what was applied.
+ * Returns null if all members have the same HashKV and no compaction removed readable data. Otherwise
+ * describes the problem. Unlike the state digest, which tracks applied entries, this hashes the stored bytes.
  */
 export function differentHashes(cluster: Cluster): StructuredMessage | null {
   const { invariants } = cluster.world;
-  const { upkeep } = invariants;
+  const { local } = invariants;
   const known = invariants.violations.length;
-  for (const { number, member } of up(cluster)) {
+  for (const { number, member } of runningMembers(cluster)) {
     const { store } = member;
     if (store === null) continue;
-    const planned = upkeep.plannedRevisions(number).map((revision) => store.hashKv(revision));
-    upkeep.onCompaction(number, true, [...planned, store.hashKv()]);
+    const planned = local.plannedRevisions(number).map((revision) => store.hashKv(revision));
+    local.onCompaction(number, true, [...planned, store.hashKv()]);
     const revision = store.finishedCompactRevision;
     if (member.state !== null)
-      invariants.conduct.onCompacted(number, revision, unreadableIn(member.state.backend, revision));
+      invariants.ordering.onCompacted(number, revision, unreadableIn(member.state.backend, revision));
   }
   return invariants.violations[known]?.description ?? null;
 }

@@ -3,13 +3,13 @@ import { countText } from '../../checkers/history/messages.ts';
 import type { CheckReport } from '../../run/service.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { type CheckResult, createViolation, type Violation } from '../../trace/violation.ts';
-import type { Cluster, SeenViolation } from './cluster.ts';
-import type { Finale } from './recovery.ts';
-import { invariantGuarantees, type InvariantName, reasonInvariants } from './invariants.ts';
+import type { Cluster, TracedViolation } from './cluster.ts';
+import type { RecoveryResult } from './recovery.ts';
+import { invariantGuarantees, type InvariantName, causeInvariants } from './invariants.ts';
 
 /** `end` is null before the final reads. */
-export function reportProperties(cluster: Cluster, end: Finale | null): CheckReport {
-  const { atlas, safetyLostNs } = cluster.faultSchedule.copies;
+export function reportProperties(cluster: Cluster, end: RecoveryResult | null): CheckReport {
+  const { atlas, safetyLostNs } = cluster.faultContext.copies;
   // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
   const exceeded = safetyLostNs >= 0 || atlas.availabilityLost;
   const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
@@ -21,9 +21,9 @@ export function reportProperties(cluster: Cluster, end: Finale | null): CheckRep
 }
 
 /** Effects, such as a lost entry, come before the violations that explain them. */
-function invariantViolations(seen: readonly SeenViolation[]): Violation[] {
-  const isReason = ({ invariant }: SeenViolation): boolean => reasonInvariants.has(invariant);
-  const inOrder = [...seen.filter((each) => !isReason(each)), ...seen.filter(isReason)];
+function invariantViolations(seen: readonly TracedViolation[]): Violation[] {
+  const isCause = ({ invariant }: TracedViolation): boolean => causeInvariants.has(invariant);
+  const inOrder = [...seen.filter((each) => !isCause(each)), ...seen.filter(isCause)];
   return inOrder.map(({ invariant, description, atNs, event }) =>
     createViolation(invariantGuarantees[invariant].id, description, atNs, { evidence: [event] }),
   );
@@ -36,8 +36,9 @@ function timesText(count: number): StructuredMessage {
 }
 
 function invariantChecks(cluster: Cluster): CheckResult[] {
-  const { broken, brokenAsExpected, looked } = cluster.world.invariants;
-  return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {
+  const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
+  return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {    if (checkCounts[key] + broken[key] + brokenAsExpected[key] === 0)
+      return { ...invariantGuarantees[key], status: 'not exercised' };
     const status = broken[key] > 0 ? 'violated' : brokenAsExpected[key] > 0 ? 'not guaranteed' : 'passed';
     const count = broken[key] > 0 ? broken[key] : brokenAsExpected[key];
     return {
@@ -45,8 +46,8 @@ function invariantChecks(cluster: Cluster): CheckResult[] {
       status,
       detail:
         count === 0
-          ? msg('check/checked', 'checked {times}', { times: timesText(looked[key]) })
-          : msg('check/violated', 'broken {times}', { times: timesText(count) }),
+          ? msg('check/checked', 'checked {times}', { times: timesText(checkCounts[key]) })
+          : msg('check/violated', 'violated {times}', { times: timesText(count) }),
     };
   });
 }
@@ -55,18 +56,18 @@ const endGuarantees = {
   progress: {
     id: 'etcd/progress',
     guarantee:
-      'When the faults have ended, at first for a random quorum alone and then for all, a client can write and read within a bounded virtual time (liveness).',
+      'After faults are healed, first for a random quorum and then for all members, a client can write and read within a bounded simulated time (liveness).',
   },
   convergence: {
     id: 'etcd/convergence',
     guarantee:
-      'When all is quiet, every member has applied the same entries and has the same state (etcd: equal HashKV), and every watcher was handed all of it.',
+      'Once the cluster is idle, every member has applied the same entries and has the same state (etcd: equal HashKV), and every watcher has received all its events.',
   },
 } as const;
 
-function endViolations(end: Finale, atNs: number): Violation[] {
+function endViolations(end: RecoveryResult, atNs: number): Violation[] {
   const found: Violation[] = [];
-  if (!end.judged) return found;
+  if (!end.checked) return found;
   const add = (id: string, description: StructuredMessage, details: readonly StructuredMessage[]): void => {
     found.push(createViolation(id, description, atNs, { details }));
   };
@@ -76,30 +77,30 @@ function endViolations(end: Finale, atNs: number): Violation[] {
   return found;
 }
 
-function endChecks(end: Finale, exceeded: boolean): CheckResult[] {
+function endChecks(end: RecoveryResult, exceeded: boolean): CheckResult[] {
   const { lost, stalled, diverged } = end;
   const without =
     lost.length === 0
       ? undefined
-      : msg('convergence/excluded-members', 'without {members}: disk damaged for good', {
+      : msg('convergence/excluded-members', 'excluding {members}: permanent disk damage', {
           members: lost.map((member) => `n${member}`),
         });
   return [
-    { ...endGuarantees.progress, ...statusOf(stalled, end.judged, exceeded) },
-    { ...endGuarantees.convergence, ...statusOf(diverged, end.judged, exceeded, without) },
+    { ...endGuarantees.progress, ...statusOf(stalled, end.checked, exceeded) },
+    { ...endGuarantees.convergence, ...statusOf(diverged, end.checked, exceeded, without) },
   ];
 }
 
 function statusOf(
-  fault: StructuredMessage | null,
-  judged: boolean,
+  problem: StructuredMessage | null,
+  checked: boolean,
   exceeded: boolean,
   detail?: StructuredMessage,
 ): Pick<CheckResult, 'status' | 'detail'> {
-  if (!judged)
-    return { status: 'unknown', detail: msg('check/skipped', 'not judged: an invariant had broken before') };
-  if (fault === null) return { status: 'passed', ...(detail && { detail }) };
+  if (!checked)
+    return { status: 'unknown', detail: msg('check/skipped', 'not checked: an invariant was violated earlier') };
+  if (problem === null) return { status: 'passed', ...(detail && { detail }) };
   return exceeded
-    ? { status: 'not guaranteed', detail: fault }
+    ? { status: 'not guaranteed', detail: problem }
     : { status: 'violated', ...(detail && { detail }) };
 }

@@ -1,14 +1,16 @@
 /**
- * Answers that no history can judge. The checkers of histories ask whether what a client was told is true; a member that refuses everything
- * says nothing false, and what a member tells about itself no other answer contradicts. So these are held against the member, as they leave it:
+ * Checks the responses that history checkers cannot. A member that rejects every request returns nothing
+ * false, and no other response contradicts a member's status. So each response is compared with the member's
+ * actual state as it is sent:
  *
- *     n2 is a voter, and answers "rpc not supported for learner"        broken: refusals have a reason
- *     n2 is a learner, and takes a put                                  broken: the same, the other way round
- *     n2's backend has the leases 7 and 9, and it lists 7               broken: members tell what they hold
+ *     n2 is a voter, but returns "rpc not supported for learner"    violation: the rejection is unjustified
+ *     n2 is a learner, but accepts a put                            violation: it must reject the request
+ *     n2's backend has leases 7 and 9, but it lists only 7          violation: the response is inaccurate
  *
- * A refusal that is not in the table here is not judged.
+ * Errors that are not in `reasons` are not checked.
  *
- * Nor is a client wrong in any history if it gives up at once, or calls every outcome open. It is held against what it sent and heard (`Attempts`).
+ * Likewise, any history is valid for a client that gives up at once or reports every outcome as unknown.
+ * `Attempts` checks a client against what it sent and received.
  */
 import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../../../core/api/errors.ts';
 import type { RequestOp } from '../../../core/api/kv.ts';
@@ -29,95 +31,98 @@ import {
 import type { Clock, Random } from '../../../core/ports.ts';
 import type { MemberConfig } from '../../../core/server/config.ts';
 import type { Member } from '../../../core/server/member.ts';
-import type { PeerAnswer } from '../../../core/server/ports.ts';
+import type { PeerResponse } from '../../../core/server/ports.ts';
 import type { ClusterMember, MemberState } from '../../../core/server/state.ts';
-import type { AuthAnswer } from '../../../core/store/auth/errors.ts';
+import type { AuthResult } from '../../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../../core/store/auth/tokens.ts';
 import { inRange } from './checkers/history/etcd_history.ts';
 import { storedLeases, type TokenHolder } from './backend_invariants.ts';
 import { msg, type MessageField, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 
-export const answerGuarantees = {
-  neededRefusals: {
+export const responseGuarantees = {
+  justifiedRejections: {
     id: 'etcd/justified-rejections',
     guarantee:
-      'A member refuses a request, a token or a message of its peers only for a reason that holds, and does not take what it must refuse (etcd API: errors).',
+      "A member rejects a request, a token or a peer's message only for a valid reason, and accepts nothing that it must reject (etcd API: errors).",
   },
   ownState: {
     id: 'etcd/accurate-status',
     guarantee:
-      'The leases, the members and the status that a member tells are those that it has (etcd API: LeaseLeases, MemberList, Status).',
+      'The leases, members and status that a member reports match its actual state (etcd API: LeaseLeases, MemberList, Status).',
   },
   attempts: {
     id: 'client/safe-retries',
     guarantee:
-      'While it has time a client goes on to another member wherever that can do no harm, and nowhere else; it calls an outcome open exactly if a write may have been taken (etcd: clientv3, retry.go).',
+      'Until its timeout, a client retries on another member exactly when that is safe. It reports an outcome as unknown exactly when a write may have taken effect (etcd: clientv3, retry.go).',
   },
 } as const satisfies Record<string, Property>;
 
-type AnswerInvariant = keyof typeof answerGuarantees;
-/** A client's wrong handling of one call. */
+type ResponseInvariant = keyof typeof responseGuarantees;
+/** Describes how a client mishandled one call. */
 export type CallProblem = PendingMessage<'client' | 'operation'>;
 
-type Tell = (invariant: AnswerInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (invariant: ResponseInvariant, description: StructuredMessage, members: readonly number[]) => void;
 
-/** A member at the moment of its answer. */
-export interface Answering {
+/** A member's state at the time of a response. */
+export interface ResponseContext {
   readonly member: Member;
   readonly state: MemberState;
   readonly config: MemberConfig;
-  /** Since the request came; Infinity if the member can't tell the time. */
+  /** The time since the request arrived, or Infinity if the member's clock is wrong. */
   readonly waitedNs: number;
   readonly isRemoved: boolean;
-  /** Null if the member can't tell the time. */
-  readonly hearing: Hearing | null;
-  /** For how long nothing at all has gone wrong. */
-  readonly calmNs: number;
+  /** Null if the member's clock is wrong. */
+  readonly peerActivity: PeerActivity | null;
+  /** How long the cluster has been free of faults. */
+  readonly stableForNs: number;
 }
 
-/** When a process has last heard of its peers. It may take no notice of a call or an answer; of a message for it, it must. */
-export class Hearing {
+/**
+ * Tracks when a process last received anything from each peer. A raft message must count as activity for the
+ * member, while a peer call or response may or may not.
+ */
+export class PeerActivity {
   private readonly clock: Pick<Clock, 'nowNs'>;
   private readonly anyNs: number[] = [];
   private readonly messageNs: number[] = [];
-  /** Since when messages have come without a long pause. */
+  /** By peer: since when raft messages have arrived without a long gap. */
   private readonly steadyNs: number[] = [];
 
   constructor(clock: Pick<Clock, 'nowNs'>) {
     this.clock = clock;
   }
 
-  heard(peer: number, isMessage = false): void {
+  onReceived(peer: number, isMessage = false): void {
     const nowNs = (this.anyNs[peer] = this.clock.nowNs());
     if (!isMessage) return;
-    if (!this.isLately(this.messageNs[peer])) this.steadyNs[peer] = nowNs;
+    if (!this.isRecent(this.messageNs[peer])) this.steadyNs[peer] = nowNs;
     this.messageNs[peer] = nowNs;
   }
 
   isSilent(peer: number): boolean {
-    return !this.isLately(this.anyNs[peer]);
+    return !this.isRecent(this.anyNs[peer]);
   }
 
-  /** Now, and for so long before. */
-  isSurelyThere(peer: number, forNs = 0): boolean {
+  /** Whether the peer is active now and has been for at least `forNs`. */
+  isActive(peer: number, forNs = 0): boolean {
     return (
-      this.isLately(this.messageNs[peer]) && (this.steadyNs[peer] ?? Infinity) <= this.clock.nowNs() - forNs
+      this.isRecent(this.messageNs[peer]) && (this.steadyNs[peer] ?? Infinity) <= this.clock.nowNs() - forNs
     );
   }
 
-  private isLately(atNs = -Infinity): boolean {
+  private isRecent(atNs = -Infinity): boolean {
     return this.clock.nowNs() - atNs <= linkSilenceMs * nsPerMs;
   }
 }
 
-type Reason = (at: Answering, request: ClientRequest) => boolean;
+type Reason = (at: ResponseContext, request: ClientRequest) => boolean;
 
 const isLate: Reason = ({ config, waitedNs }, { kind }) =>
-  // A promotion is given up as soon as the leader can't be reached.
+  // A promotion times out as soon as the leader is unreachable.
   kind === 'member_promote' || waitedNs >= config.requestTimeoutMs * nsPerMs;
 
-/** What must be so for each refusal. */
+/** For each error, the condition that justifies it. */
 const reasons = new Map<ErrorResponse, Reason>([
   [
     errors.notSupportedForLearner,
@@ -140,26 +145,26 @@ const reasons = new Map<ErrorResponse, Reason>([
     errors.tooManyRequests,
     ({ member, config }) => member.commitIndex - member.appliedIndex > config.unappliedEntriesMax,
   ],
-  // Of a promotion it may be another member's answer.
+  // For a promotion, the error may have been forwarded from another member.
   [errors.notLeader, ({ member }, { kind }) => kind !== 'move_leader' || member.role !== 'leader'],
   [errors.noLeader, ({ member }) => member.leader === 0],
   [errors.stopped, ({ member, isRemoved }) => member.isStopping || isRemoved],
   [errors.timeout, isLate],
   [errors.timeoutLeaderFailure, isLate],
-  [errors.timeoutConnectionLost, (at, request) => isLate(at, request) && !hasHeardAll(at, at.waitedNs)],
+  [errors.timeoutConnectionLost, (at, request) => isLate(at, request) && !allVotersActive(at, at.waitedNs)],
   [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
-  [errors.memberNotEnoughStarted, (at, request) => mayBePassedOn(at, request) || costsQuorum(at, request)],
-  // Each link is tried within a second and a tick of the last trouble.
+  [errors.memberNotEnoughStarted, (at, request) => mayBeForwarded(at, request) || costsQuorum(at, request)],
+  // After a fault ends, each link is probed within about a second.
   [
     errors.unhealthy,
-    (at) => at.calmNs < (healthIntervalMs + 500) * nsPerMs && !hasHeardAll(at, healthIntervalMs * nsPerMs),
+    (at) => at.stableForNs < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
   ],
-  [errors.learnerNotReady, (at, request) => mayBePassedOn(at, request) || promotesLaggard(at, request)],
+  [errors.learnerNotReady, (at, request) => mayBeForwarded(at, request) || promotesLaggard(at, request)],
   [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
-  [errors.memberNotFound, (at, request) => mayBePassedOn(at, request) || namedBy(at, request) === undefined],
+  [errors.memberNotFound, (at, request) => mayBeForwarded(at, request) || namedBy(at, request) === undefined],
   [
     errors.memberNotLearner,
-    (at, request) => mayBePassedOn(at, request) || namedBy(at, request)?.isLearner === false,
+    (at, request) => mayBeForwarded(at, request) || namedBy(at, request)?.isLearner === false,
   ],
   [
     errors.badLeaderTransferee,
@@ -168,11 +173,15 @@ const reasons = new Map<ErrorResponse, Reason>([
   ],
 ]);
 
-/** What a member that is asked now must refuse it with, unless it has another reason; null: it may take it. `isSigned`: with a client's token. */
-export function dueRefusal(at: Answering, request: ClientRequest, isSigned: boolean): ErrorResponse | null {
+/**
+ * Returns the error with which the member must reject this request now, or null if it may accept it. Another
+ * justified error is also allowed. `isSigned` is whether the request has a client's token.
+ */
+export function requiredRejection(at: ResponseContext, request: ClientRequest, isSigned: boolean): ErrorResponse | null {
   const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
   const { alarms, auth } = at.state;
-  // A request may wait for its token, also where auth is not known to be on, and an alarm is looked at when it is committed.
+  // A request with a token may wait for the token's entry, even if auth appears to be off. Alarms are checked
+  // only when the entry is applied.
   const isAtOnce = !auth.enabled && !isSigned;
   if (isAtOnce && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
   if (isAtOnce && at.config.strictReconfiguration && costsQuorum(at, request))
@@ -184,8 +193,11 @@ export function dueRefusal(at: Answering, request: ClientRequest, isSigned: bool
 
 const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
 
-/** Writes are answered as they are applied, so the alarms of now count. As in etcd 3.4, a put in a txn in a txn is not looked for then. */
-function refusalByAlarm({ state: { alarms } }: Answering, request: ClientRequest): ErrorResponse | null {
+/**
+ * Returns the error that an active alarm requires. Writes get their response when they are applied, so the
+ * current alarms count. As in etcd 3.4, puts in nested txns are not inspected.
+ */
+function rejectionByAlarm({ state: { alarms } }: ResponseContext, request: ClientRequest): ErrorResponse | null {
   if (alarms.count === 0) return null;
   const done = request.kind === 'txn' ? [...request.txn.success, ...request.txn.failure] : [request];
   const grows = done.some(({ kind }) => kind === 'put' || kind === 'lease_grant');
@@ -196,24 +208,27 @@ function refusalByAlarm({ state: { alarms } }: Answering, request: ClientRequest
   return grows && isRaised('NOSPACE') ? errors.noSpace : null;
 }
 
-/** Whether the answer may be the leader's, where it was judged. */
-function mayBePassedOn({ waitedNs }: Answering, { kind }: ClientRequest): boolean {
+/** Whether the response may have been forwarded from the leader, where it was already checked. */
+function mayBeForwarded({ waitedNs }: ResponseContext, { kind }: ClientRequest): boolean {
   return kind === 'member_promote' && waitedNs > 0;
 }
 
-function namedBy({ state }: Answering, request: ClientRequest): ClusterMember | undefined {
+function namedBy({ state }: ResponseContext, request: ClientRequest): ClusterMember | undefined {
   if (request.kind === 'member_remove') return memberOf(state, request.member_remove.ID);
   if (request.kind === 'member_update') return memberOf(state, request.member_update.ID);
   return request.kind === 'member_promote' ? memberOf(state, request.member_promote.ID) : undefined;
 }
 
-/** Whether it leads, and messages of all other voters have come steadily for so long. */
-function hasHeardAll({ member, config, hearing }: Answering, forNs: number): boolean {
+/** Whether the member is the leader and all other voters have been active for `forNs`. */
+function allVotersActive({ member, config, peerActivity }: ResponseContext, forNs: number): boolean {
   const voters = member.role === 'leader' ? member.configuration?.voters : undefined;
-  return voters?.every((id) => id === config.id || hearing?.isSurelyThere(id, forNs) === true) === true;
+  return voters?.every((id) => id === config.id || peerActivity?.isActive(id, forNs) === true) === true;
 }
 
-/** By how much etcd expects the database to grow (etcd: quota.go, Cost). Not by core's own estimate: a mistake in that would be on both sides. */
+/**
+ * Estimates a request's growth of the database as etcd does (quota.go, Cost). It does not reuse core's
+ * estimate, so that a bug there is caught.
+ */
 function growthBytes(request: ClientRequest): number {
   if (request.kind === 'put') return 256 + request.put.key.length + (request.put.value?.length ?? 0);
   if (request.kind !== 'txn') return request.kind === 'lease_grant' ? 64 : 0;
@@ -222,8 +237,11 @@ function growthBytes(request: ClientRequest): number {
   return Math.max(sum(request.txn.success), sum(request.txn.failure));
 }
 
-/** Whether after this change the voters that have ever run would be no quorum. A cluster of one may grow. */
-function costsQuorum({ member, state }: Answering, request: ClientRequest): boolean {
+/**
+ * Whether, after this change, the voters that have ever started would not form a quorum. A one-member cluster
+ * may always grow.
+ */
+function costsQuorum({ member, state }: ResponseContext, request: ClientRequest): boolean {
   if (request.kind !== 'member_add' && request.kind !== 'member_remove' && request.kind !== 'member_promote')
     return false;
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
@@ -239,34 +257,43 @@ function costsQuorum({ member, state }: Answering, request: ClientRequest): bool
   return leaving?.isLearner === false && 2 * staying.length <= voters.length - 1;
 }
 
-/** Whether a member is added while a voter is silent, or one that runs is removed and those who are heard would be no quorum. */
-function lacksPeers({ state, config, hearing }: Answering, request: ClientRequest): boolean {
-  if (hearing === null || (request.kind !== 'member_add' && request.kind !== 'member_remove')) return false;
+/**
+ * Whether the request adds a member while a voter is silent, or removes an active voter and leaves too few
+ * active ones for a quorum.
+ */
+function lacksPeers({ state, config, peerActivity }: ResponseContext, request: ClientRequest): boolean {
+  if (peerActivity === null || (request.kind !== 'member_add' && request.kind !== 'member_remove')) return false;
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
-  const heard = voters.filter(({ id }) => id === config.id || !hearing.isSilent(id));
-  if (request.kind === 'member_add') return heard.length < voters.length;
+  const active = voters.filter(({ id }) => id === config.id || !peerActivity.isSilent(id));
+  if (request.kind === 'member_add') return active.length < voters.length;
   const leaving = memberOf(state, request.member_remove.ID);
   if (leaving?.isLearner !== false) return false;
-  const runs = leaving.id === config.id || hearing.isSurelyThere(leaving.id);
-  return runs && 2 * (heard.length - 1) <= voters.length - 1;
+  const runs = leaving.id === config.id || peerActivity.isActive(leaving.id);
+  return runs && 2 * (active.length - 1) <= voters.length - 1;
 }
 
-/** Whether a leader is to promote a learner that has too little of its log. */
-function promotesLaggard({ member, state, config }: Answering, request: ClientRequest): boolean {
+/** Whether the request would make a leader promote a learner that is too far behind. */
+function promotesLaggard({ member, state, config }: ResponseContext, request: ClientRequest): boolean {
   if (request.kind !== 'member_promote' || member.role !== 'leader') return false;
   const learner = memberOf(state, request.member_promote.ID);
   const matchOf = (of: number): number => member.status()?.progress.find(({ id }) => id === of)?.match ?? 0;
   return learner?.isLearner === true && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
 }
 
-/** A watch has the reasons of any request that learners don't serve. */
+/**
+ * A stand-in request for a watch, which is rejected for the same reasons as any request that learners do not
+ * serve.
+ */
 export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;
 
 function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
   return membership.list().find(({ id }) => ids.foreign(id) === ID);
 }
 
-/** Whether one way through these operations puts a key that it also puts or deletes elsewhere: by the definition, pair by pair. */
+/**
+ * Whether some path through these operations puts a key that it also puts or deletes elsewhere. It compares
+ * all pairs, independently of core's algorithm.
+ */
 function writesTwice(operations: readonly RequestOp[]): boolean {
   const writesOf = (op: RequestOp): RequestOp[] =>
     op.kind === 'txn' ? [...op.txn.success, ...op.txn.failure].flatMap(writesOf) : [op];
@@ -285,59 +312,59 @@ function writesTwice(operations: readonly RequestOp[]): boolean {
   });
 }
 
-/** Below these sizes the v2 store has room, whatever else waits to be written. */
+/** Below these sizes the v2 store always has room, whatever other writes are pending. */
 const smallV2RequestBytes = 1000;
 const smallV2TreeBytes = v2TreeBytesMax / 16;
 
-export class Answers {
+export class ResponseInvariants {
   private readonly nameOf: (member: number) => string;
-  private readonly tell: Tell;
-  private readonly looked: Record<AnswerInvariant, number>;
+  private readonly report: ReportViolation;
+  private readonly checkCounts: Record<ResponseInvariant, number>;
 
-  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<AnswerInvariant, number>) {
+  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<ResponseInvariant, number>) {
     this.nameOf = nameOf;
-    this.tell = tell;
-    this.looked = looked;
+    this.report = report;
+    this.checkCounts = checkCounts;
   }
 
-  onAnswer(at: Answering, request: ClientRequest, response: ClientResponse): void {
+  onResponse(at: ResponseContext, request: ClientRequest, response: ClientResponse): void {
     const { id } = at.config;
     if (response.kind === 'error') {
       const reason = reasons.get(response);
       if (reason !== undefined) this.onRefusal(id, request.kind, response.message, reason(at, request));
     } else if (response.kind === 'lease_leases') {
-      const told = response.lease_leases.leases.map(({ ID }) => `${ID}`);
-      // From the backend: the list is made from the lessor's memory.
+      const reported = response.lease_leases.leases.map(({ ID }) => `${ID}`);
+      // Compare with the backend, because the response was built from the lessor's memory.
       const stored = storedLeases(at.state.backend).map((lease) => `${lease.id}`);
-      this.onTold(id, 'leases', listText(told), listText(stored));
+      this.compareReported(id, 'leases', listText(reported), listText(stored));
     } else if (response.kind === 'member_list') {
-      const told = response.member_list.members.map(({ ID, name, isLearner, peerURLs, clientURLs }) =>
+      const reported = response.member_list.members.map(({ ID, name, isLearner, peerURLs, clientURLs }) =>
         memberText(ID, toText(name), isLearner, [...peerURLs, ...clientURLs].map(toText)),
       );
-      this.onTold(id, 'members', listText(told), listText(knownMembers(at.state)));
+      this.compareReported(id, 'members', listText(reported), listText(knownMembers(at.state)));
     } else if (response.kind === 'status') this.onStatus(at, response.status);
     else if (request.kind === 'alarm' && response.kind === 'alarm')
       this.onAlarm(at, request.alarm, response.alarm.alarms);
     else this.onDone(at, request, response);
-    const due = response.kind === 'error' ? null : refusalByAlarm(at, request);
-    if (due !== null) this.onTaken(id, request.kind, due);
+    const due = response.kind === 'error' ? null : rejectionByAlarm(at, request);
+    if (due !== null) this.onWronglyAccepted(id, request.kind, due);
   }
 
   private onAlarm(
-    { state, config }: Answering,
+    { state, config }: ResponseContext,
     { action = 'GET', alarm = 'NONE', memberID = 0n }: AlarmRequest,
-    told: readonly AlarmMember[],
+    reported: readonly AlarmMember[],
   ): void {
-    const words = (each: AlarmMember): string => `${each.alarm} of ${each.memberID}`;
-    const held = state.alarms.list('NONE').map(words);
-    const named = words({ alarm, memberID });
+    const format = (each: AlarmMember): string => `${each.alarm} of ${each.memberID}`;
+    const held = state.alarms.list('NONE').map(format);
+    const named = format({ alarm, memberID });
     if (action === 'GET' && alarm === 'NONE')
-      this.onTold(config.id, 'alarms', listText(told.map(words)), listText(held));
+      this.compareReported(config.id, 'alarms', listText(reported.map(format)), listText(held));
     else if (
       (action === 'ACTIVATE' || action === 'DEACTIVATE') &&
       (alarm === 'NOSPACE' || alarm === 'CORRUPT')
     )
-      this.onTold(
+      this.compareReported(
         config.id,
         'alarm',
         action === 'ACTIVATE' ? named : 'none',
@@ -345,9 +372,9 @@ export class Answers {
       );
   }
 
-  private onStatus({ member, state, config }: Answering, status: StatusResponse): void {
-    const { raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, errors: troubles } = status;
-    const told = [raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, troubles.length];
+  private onStatus({ member, state, config }: ResponseContext, status: StatusResponse): void {
+    const { raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, errors: statusErrors } = status;
+    const reported = [raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, statusErrors.length];
     const held = [
       member.term,
       member.commitIndex,
@@ -358,11 +385,11 @@ export class Answers {
     ];
     const what = msg(
       'status/raft-fields',
-      'term, commit and applied index, leader, being a learner, and count of errors',
+      'term, commit index, applied index, leader, learner flag and error count',
     );
-    this.onTold(config.id, what, told.join(', '), held.join(', '));
+    this.compareReported(config.id, what, reported.join(', '), held.join(', '));
     if (status.dbSizeInUse > status.dbSize)
-      this.onTold(
+      this.compareReported(
         config.id,
         msg('status/bytes-in-use', 'bytes in use'),
         `${status.dbSizeInUse}`,
@@ -370,23 +397,23 @@ export class Answers {
       );
   }
 
-  /** What it says it has done, it has. */
+  /** Checks that a successful request had the effect that its response reports. */
   private onDone(
-    { member, state, config }: Answering,
+    { member, state, config }: ResponseContext,
     request: ClientRequest,
     response: ClientResponse,
   ): void {
     const partOf = (each: { readonly isLearner?: boolean } | undefined): string =>
       each === undefined ? 'no member' : each.isLearner === true ? 'a learner' : 'a voter';
     const changed = (ID: bigint, part: string): void =>
-      this.onTold(
+      this.compareReported(
         config.id,
         msg('status/member', 'member {id}', { id: String(ID) }),
         part,
         partOf(memberOf(state, ID)),
       );
     if (request.kind === 'move_leader')
-      this.onTold(
+      this.compareReported(
         config.id,
         'leader',
         `${request.move_leader.targetID}`,
@@ -397,69 +424,75 @@ export class Answers {
     else if (request.kind === 'member_remove') changed(request.member_remove.ID, partOf(undefined));
     else if (request.kind === 'member_update') {
       const { ID, peerURLs } = request.member_update;
-      this.onTold(
+      this.compareReported(
         config.id,
         msg('status/member-urls', 'URLs of member {id}', { id: String(ID) }),
         listText(peerURLs.map(toText)),
         listText(memberOf(state, ID)?.peerUrls ?? []),
       );
     } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
-      // One and a half elections at least (etcd: minTTL).
+      // At least one and a half election timeouts (etcd: minTTL).
       const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
-      const owed = Math.max(request.lease_grant.TTL, leastSeconds);
-      this.onTold(config.id, msg('status/ttl', 'time to live'), `${response.lease_grant.TTL}`, `${owed}`);
+      const expected = Math.max(request.lease_grant.TTL, leastSeconds);
+      this.compareReported(config.id, msg('status/ttl', 'time to live'), `${response.lease_grant.TTL}`, `${expected}`);
     }
   }
 
-  /** Another member has passed a promotion on to it. `answer`: what it has said at once; null: it has taken it. */
-  onPromotion(at: Answering, ID: bigint, answer: PeerAnswer | null): void {
+  /**
+   * Checks a promotion that another member forwarded. `response` is the immediate response, or null if the
+   * member accepted the request.
+   */
+  onPromotion(at: ResponseContext, ID: bigint, response: PeerResponse | null): void {
     const request = { kind: 'member_promote', member_promote: { ID } } as const;
-    if (answer === null && promotesLaggard(at, request))
-      this.onTaken(at.config.id, request.kind, errors.learnerNotReady);
-    else if (answer?.kind === 'refused')
+    if (response === null && promotesLaggard(at, request))
+      this.onWronglyAccepted(at.config.id, request.kind, errors.learnerNotReady);
+    else if (response?.kind === 'refused')
       this.onRefusal(at.config.id, request.kind, errors.notLeader.message, at.member.role !== 'leader');
-    else if (answer?.kind === 'member_promote' && 'kind' in answer.result)
-      this.onAnswer(at, request, answer.result);
+    else if (response?.kind === 'member_promote' && 'kind' in response.result)
+      this.onResponse(at, request, response.result);
   }
 
-  /** It has not refused at once what `dueRefusal` names. */
-  onTaken(member: number, what: string, { message }: ErrorResponse): void {
+  /** Reports that the member accepted a request that it had to reject. */
+  onWronglyAccepted(member: number, what: string, { message }: ErrorResponse): void {
     const description = msg(
       'etcd/invalid-request-accepted',
-      '{member} takes a {request} that it must refuse with "{error}"',
+      '{member} accepts a {request} that it must reject with "{error}"',
       { member: this.nameOf(member), request: what.replaceAll('_', ' '), error: message },
     );
-    this.tell('neededRefusals', description, [member]);
+    this.report('justifiedRejections', description, [member]);
   }
 
-  /** It has closed a watch stream with these words. */
-  onStreamRefused(at: Answering, message: string): void {
+  /** Called when the member closes a watch stream with this error message. */
+  onStreamRefused(at: ResponseContext, message: string): void {
     for (const [refusal, reason] of reasons)
       if (refusal.message === message) this.onRefusal(at.config.id, 'watch', message, reason(at, likeWatch));
   }
 
-  /** `bytes`: of the request's path and value. */
-  onV2Refusal({ state, config }: Answering, bytes: number, refusal: ErrorResponse): void {
+  /** `bytes` is the size of the request's path and value. */
+  onV2Refusal({ state, config }: ResponseContext, bytes: number, refusal: ErrorResponse): void {
     if (refusal !== errors.noSpace && refusal !== errors.requestTooLarge) return;
     const isSmall = bytes < smallV2RequestBytes && state.v2.treeBytes < smallV2TreeBytes;
     this.onRefusal(config.id, 'v2 request', refusal.message, !isSmall);
   }
 
-  /** A stream that it serves has asked how far its watchers are. Silence is a refusal: one of them lags or begins later, or answers wait. */
-  onProgressAsked({ state: { watches, store, auth }, config }: Answering, isAnswered: boolean): void {
-    // Then requests may wait for their token.
-    if (isAnswered || auth.enabled) return;
+  /**
+   * Checks the handling of a watch progress request. The member may stay silent only if a watcher lags or
+   * starts in the future, or if responses are queued.
+   */
+  onProgressRequest({ state: { watches, store, auth }, config }: ResponseContext, hasResponded: boolean): void {
+    // With auth enabled, the request may be waiting for its token.
+    if (hasResponded || auth.enabled) return;
     const lags = [...watches.watchers()].some(
       ({ state, startRevision }) => state !== 'synced' || startRevision > store.currentRevision,
     );
     const waits = [...watches.openStreams].some(({ hasResponses }) => hasResponses);
-    this.looked.neededRefusals++;
+    this.checkCounts.justifiedRejections++;
     if (!lags && !waits)
-      this.tell(
-        'neededRefusals',
+      this.report(
+        'justifiedRejections',
         msg(
           'etcd/missing-watch-progress',
-          '{member} does not tell how far its watchers are, though none lags',
+          '{member} ignores a watch progress request, although no watcher lags',
           { member: this.nameOf(config.id) },
         ),
         [config.id],
@@ -467,31 +500,31 @@ export class Answers {
   }
 
   onRefusal(member: number, what: string, refusal: string, isNeeded: boolean): void {
-    this.looked.neededRefusals++;
+    this.checkCounts.justifiedRejections++;
     if (isNeeded) return;
     const description = msg(
       'etcd/unjustified-rejection',
-      '{member} refuses a {request} with "{error}", which is not so',
+      '{member} rejects a {request} with "{error}", but that reason does not apply',
       { member: this.nameOf(member), request: what.replaceAll('_', ' '), error: refusal },
     );
-    this.tell('neededRefusals', description, [member]);
+    this.report('justifiedRejections', description, [member]);
   }
 
-  /** `wrong`: what `Attempts` says of a client's call. */
-  onCall(client: number, operation: number, wrong: CallProblem | null): void {
-    this.looked.attempts++;
-    if (wrong !== null) this.tell('attempts', wrong({ client: this.nameOf(client), operation }), []);
+  /** Reports the problem that `Attempts` found in a client's call, if any. */
+  onCall(client: number, operation: number, problem: CallProblem | null): void {
+    this.checkCounts.attempts++;
+    if (problem !== null) this.report('attempts', problem({ client: this.nameOf(client), operation }), []);
   }
 
-  onTold(member: number, what: MessageField, told: string, held: string): void {
-    this.looked.ownState++;
-    if (told === held) return;
-    this.tell(
+  compareReported(member: number, what: MessageField, reported: string, held: string): void {
+    this.checkCounts.ownState++;
+    if (reported === held) return;
+    this.report(
       'ownState',
-      msg('status/mismatch', '{member} tells as its {subject} {reported}, and has {actual}', {
+      msg('status/mismatch', '{member} reports its {subject} as {reported}, but actually has {actual}', {
         member: this.nameOf(member),
         subject: what,
-        reported: told,
+        reported,
         actual: held,
       }),
       [member],
@@ -507,7 +540,7 @@ function memberText(id: bigint, name: string, isLearner: boolean, urls: readonly
   return `${id} (${[name, isLearner ? 'learner' : 'voter', ...urls].join(' ').trim()})`;
 }
 
-/** As they are after their way through the API's byte strings. */
+/** Formats the member list as it appears after a round trip through the API's byte strings. */
 function knownMembers({ membership, ids }: MemberState): string[] {
   const asSent = (text: string): string => toText(fromText(text));
   return membership
@@ -517,9 +550,9 @@ function knownMembers({ membership, ids }: MemberState): string[] {
     );
 }
 
-// --- what a client makes of answers
+// --- client retries
 
-/** By their names, and not by the client's own list. */
+/** The read-only request kinds, listed here independently of the client's own list. */
 const readKinds = /^(?:range|status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
 
 function onlyReads(request: ClientRequest): boolean {
@@ -527,20 +560,20 @@ function onlyReads(request: ClientRequest): boolean {
   return [...request.txn.success, ...request.txn.failure].every(({ kind }) => kind === 'range');
 }
 
-/** One call, by what went over the network. Its methods return what the client has done wrong, or null. */
+/** Tracks the attempts of one call on the network. Its methods return the client's misbehaviour, or null. */
 export class Attempts {
-  /** The one without an answer. */
-  underWay: RequestId | null = null;
+  /** The attempt that is waiting for a response. */
+  inFlight: RequestId | null = null;
   private readonly request: ClientRequest;
   private readonly callNs: number;
   private readonly timeoutNs: number;
   private readonly isFixed: boolean;
-  /** A member may have taken an earlier one. */
+  /** Whether an earlier attempt may have taken effect. */
   private isOpen = false;
-  /** Since when another member could be asked; Infinity: none is to be. */
+  /** Since when the client could have retried, or Infinity if it should not retry. */
   private idleNs = Infinity;
 
-  /** `isFixed`: only one member is to be asked. */
+  /** `isFixed` is whether the call is pinned to one member. */
   constructor(request: ClientRequest, callNs: number, timeoutNs: number, isFixed: boolean) {
     this.request = request;
     this.callNs = callNs;
@@ -554,22 +587,22 @@ export class Attempts {
   }
 
   onSent(attempt: RequestId): CallProblem | null {
-    this.isOpen ||= this.underWay !== null;
-    this.underWay = attempt;
+    this.isOpen ||= this.inFlight !== null;
+    this.inFlight = attempt;
     this.idleNs = Infinity;
     return this.mayRepeat
       ? null
       : (context) =>
           msg(
             'client/unsafe-retry',
-            '{client}, call {operation}: it is sent again, and may have had its effect',
+            '{client}, call {operation}: the client retried although an earlier attempt may have taken effect',
             context,
           );
   }
 
-  /** Null: the connection was refused. */
-  onAnswer(response: ClientResponse | null, nowNs: number): void {
-    this.underWay = null;
+  /** A null `response` means that the connection was refused. */
+  onResponse(response: ClientResponse | null, nowNs: number): void {
+    this.inFlight = null;
     if (response !== null) {
       if (response.kind !== 'error') return;
       this.isOpen ||= outcomeOf(response) === 'unknown';
@@ -578,34 +611,37 @@ export class Attempts {
     if (this.mayRepeat && !this.isFixed) this.idleNs = nowNs;
   }
 
-  /** It was a keeper's renewal, and this is what the keeper has made of it. */
+  /** Checks a lease keeper's state after the response to its renewal. */
   onRenewed(ttlSeconds: number, keeper: KeeperState): CallProblem | null {
-    const isDeaf = keeper.kind === 'kept' && keeper.untilNs !== this.callNs + ttlSeconds * nsPerSecond;
-    return isDeaf
+    const isIgnored = keeper.kind === 'kept' && keeper.untilNs !== this.callNs + ttlSeconds * nsPerSecond;
+    return isIgnored
       ? (context) =>
           msg(
             'client/renewal-ignored',
-            '{client}, call {operation}: its answer tells how long a lease lasts, and the client takes no notice',
+            "{client}, call {operation}: the client ignored the TTL in the renewal's response",
             context,
           )
       : null;
   }
 
-  /** `signedInNs`: when the client was last busy getting a token, for which calls wait. */
+  /**
+   * Checks a call that ended without success. `signedInNs` is when the client last refreshed its token, which
+   * delays calls.
+   */
   onGivenUp(status: Outcome['status'], nowNs: number, signedInNs: number): CallProblem | null {
-    const isOpen = (this.isOpen || this.underWay !== null) && !onlyReads(this.request);
+    const isOpen = (this.isOpen || this.inFlight !== null) && !onlyReads(this.request);
     if (isOpen !== (status === 'unknown'))
       return isOpen
         ? (context) =>
             msg(
               'client/false-failure',
-              '{client}, call {operation}: it is said to have failed, and may have had its effect',
+              '{client}, call {operation}: reported as failed, but it may have taken effect',
               context,
             )
         : (context) =>
             msg(
               'client/false-unknown',
-              '{client}, call {operation}: it is said to be open, and has had no effect',
+              '{client}, call {operation}: reported as unknown, but it cannot have taken effect',
               context,
             );
     if (this.idleNs === Infinity || signedInNs >= this.idleNs) return null;
@@ -614,7 +650,7 @@ export class Attempts {
       ? (context) =>
           msg(
             'client/gave-up-early',
-            '{client}, call {operation}: it is given up, and there was time to ask another member',
+            '{client}, call {operation}: the client gave up although there was time to retry on another member',
             context,
           )
       : null;
@@ -624,15 +660,21 @@ export class Attempts {
 interface TokenHost {
   passwordOf(username: ByteString): ByteString | undefined;
   hasApplied(index: number): boolean;
-  /** Of each token that comes: whether the member knows it, and what the book says. */
-  onAsked(isKnown: boolean, isOver: boolean): void;
+  /**
+   * Called for each token that is presented, with whether the member accepts it and whether it should have
+   * expired.
+   */
+  onTokenPresented(isKnown: boolean, isOver: boolean): void;
 }
 
-/** A process' tokens, and beside them a book of those that must still be good: given out here, used in time, and ended by nobody. */
-export class BookedTokens extends SimpleTokens {
+/**
+ * A process's auth tokens, plus an independent record of those that must still be valid: issued here, used
+ * within their TTL, and not invalidated.
+ */
+export class TrackedTokens extends SimpleTokens {
   private readonly lastsNs: number;
   private readonly host: TokenHost;
-  private readonly book = new Map<ByteString, TokenHolder & { usedNs: number }>();
+  private readonly issued = new Map<ByteString, TokenHolder & { usedNs: number }>();
 
   constructor(random: Random, ttlSeconds: number, host: TokenHost) {
     super(random, ttlSeconds);
@@ -640,44 +682,44 @@ export class BookedTokens extends SimpleTokens {
     this.host = host;
   }
 
-  /** Of all that nobody has ended, whether their time is over or not. */
+  /** The holders of all tokens that have not been invalidated, including expired ones. */
   get holders(): TokenHolder[] {
-    return [...this.book.values()];
+    return [...this.issued.values()];
   }
 
-  override assign(grant: TokenGrant): AuthAnswer<ByteString> {
-    const answer = super.assign(grant);
+  override assign(grant: TokenGrant): AuthResult<ByteString> {
+    const result = super.assign(grant);
     const { username, nowNs: usedNs } = grant;
-    if (this.enabled && answer.kind !== 'refused')
-      this.book.set(answer.value, {
+    if (this.enabled && result.kind !== 'refused')
+      this.issued.set(result.value, {
         username,
         password: this.host.passwordOf(username),
         secret: grant.simpleToken,
         usedNs,
-      });
-    return answer;
+      }); return result;
   }
 
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     const info = super.info(token, revision, nowNs);
-    const booked = this.book.get(token);
-    // It ends with the index of its entry: who has not come so far can't know yet whether it is good.
+    const record = this.issued.get(token);
+    // A token ends with the index of its entry. A member that has not applied that entry cannot know yet
+    // whether the token is valid.
     const isOver =
-      booked === undefined
+      record === undefined
         ? this.host.hasApplied(Number(/^[^.]+\.(\d{1,15})$/.exec(token)?.[1] ?? 0))
-        : nowNs - booked.usedNs >= this.lastsNs;
-    this.host.onAsked(info !== null, isOver);
-    if (info !== null && booked !== undefined) booked.usedNs = nowNs;
+        : nowNs - record.usedNs >= this.lastsNs;
+    this.host.onTokenPresented(info !== null, isOver);
+    if (info !== null && record !== undefined) record.usedNs = nowNs;
     return info;
   }
 
   override invalidateUser(username: ByteString): void {
     super.invalidateUser(username);
-    for (const [token, booked] of this.book) if (booked.username === username) this.book.delete(token);
+    for (const [token, record] of this.issued) if (record.username === username) this.issued.delete(token);
   }
 
   override disable(): void {
     super.disable();
-    this.book.clear();
+    this.issued.clear();
   }
 }

@@ -1,4 +1,7 @@
-/** Scenarios of etcd: what they may set, what their clients' scripts are given, and by which facts their goals go. */
+/**
+ * The types of etcd scenarios: member settings, the workload's client, and the facts that coverage goals can
+ * use.
+ */
 import type { EtcdClient } from '../../../core/client/api.ts';
 import type { AutoCompaction, MemberLimits } from '../../../core/limits.ts';
 import type { V2Operation, V2Request } from './checkers/v2/operation.ts';
@@ -6,95 +9,112 @@ import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
 import type { V2WatchRequest, V2WatchStart } from './v2.ts';
 
-/** What of a member's configuration a scenario may choose, all of its bounds among it (core/limits.ts); the rest is etcd's default. */
+/**
+ * The member settings that a scenario can choose, including all limits in core/limits.ts. An omitted setting
+ * has etcd's default.
+ */
 export interface MemberSettings extends Partial<MemberLimits> {
-  /** False: members stand for election without asking first whether they could win. */
+  /** Whether members run a pre-vote before they campaign. */
   readonly preVote?: boolean;
-  /** False: the membership may be changed at any time, also where that could cost the quorum. */
+  /** Whether membership changes that could cost the quorum are rejected. */
   readonly strictReconfiguration?: boolean;
-  /** Database size in bytes above which writes are refused. */
+  /** The database size in bytes above which writes are rejected. */
   readonly quotaBytes?: number;
-  /** Long leases' time left is written into the log. */
+  /** Whether the remaining TTL of long leases is checkpointed in the log. */
   readonly leaseCheckpoints?: boolean;
-  /** How often, with `leaseCheckpoints`. */
+  /** The checkpoint interval, if `leaseCheckpoints` is on. */
   readonly leaseCheckpointMs?: number;
-  /** What they say survives a restart. */
+  /** Whether lease checkpoints survive a restart. */
   readonly persistLeaseCheckpoints?: boolean;
-  /** The leader compares the members' data this often. */
+  /** The interval at which the leader compares the members' hashes. */
   readonly corruptCheckMs?: number;
-  /** The leader compacts by itself. */
+  /** The leader's automatic compaction policy. */
   readonly autoCompaction?: AutoCompaction;
 }
 
-/** What happened in a run, for goals. */
+/** Counts of what happened in a run, for coverage goals. */
 export interface RunFacts {
-  /** Terms in which somebody stood for election. */
+  /** Terms with at least one candidate. */
   readonly candidateTerms: number;
-  /** Terms in which two or more stood. */
+  /** Terms with two or more candidates. */
   readonly contestedTerms: number;
-  /** Terms in which somebody stood and nobody won. */
+  /** Terms with a candidate but no leader. */
   readonly leaderlessTerms: number;
   readonly leaderTerms: number;
   readonly crashes: number;
   readonly droppedSectors: number;
   readonly tornFiles: number;
-  /** Bytes that WAL repairs cut off. */
+  /** Bytes that WAL repairs truncated. */
   readonly repairedBytes: number;
   readonly lostMessages: number;
-  /** What narrow links had no room for; what arrived with a flipped bit, and was refused; what was lost with the connection then. */
+  /**
+   * Messages dropped by a full link queue, frames rejected as corrupt, and messages lost in the resulting
+   * connection resets.
+   */
   readonly queueFullDrops: number;
   readonly corruptFrames: number;
   readonly resetDrops: number;
-  /** Processes that ended as they were asked to. */
+  /** Processes that exited after SIGTERM. */
   readonly gracefulStops: number;
   readonly unknownOperations: number;
   readonly stepDowns: number;
   readonly truncatedEntries: number;
-  /** Snapshots that members took of themselves, and those that replaced a member's state. */
+  /** Snapshots that members saved, and snapshots that they installed from a leader. */
   readonly snapshotsSaved: number;
   readonly snapshotsInstalled: number;
-  /** Starts at which a received snapshot's backend took the place of an older one. */
+  /** Starts that replaced the backend with that of a previously received snapshot. */
   readonly snapshotsFoundAtBoot: number;
-  /** Times that a watch went on on another stream. */
+  /** Watches resumed on a new stream. */
   readonly watchesResumed: number;
-  /** Hostile requests that members did, and that they refused. */
+  /** Hostile requests that succeeded, and those that were rejected. */
   readonly hostileDone: number;
   readonly hostileRefused: number;
 }
 
 export type Workload = (client: WorkloadClient) => Script;
 
-/** What a client's call came to, as the script sees it. */
+/** The result of a client's call. */
 export type CallResult<Value> =
   | { readonly status: 'ok'; readonly value: Value; readonly revision: number }
-  /** Certainly without effect. */
+  /** The call certainly had no effect. */
   | { readonly status: 'fail'; readonly message: string }
-  /** May have happened, may still happen. */
+  /** The call may have taken effect, or may still do so. */
   | { readonly status: 'unknown'; readonly message: string };
 
-/** A client as workload scripts use it: `const got = yield* client.get('a')`. Keys and values are text. */
+/**
+ * The client that workload scripts use: `const got = yield* client.get('a')`. Keys and values are strings.
+ */
 export interface WorkloadClient {
-  /** From 1. */
+  /** The client's number, from 1. */
   readonly number: number;
-  /** How many members the run began with, for calls of one of them. */
+  /** The initial cluster size, for calls that target a specific member. */
   readonly members: number;
   readonly random: RandomStream;
-  /** All of etcd's API; keys and values are byte strings. */
+  /** The full etcd API. Keys and values are byte strings. */
   readonly etcd: EtcdClient;
-  /** The load has ended, and the script is to come to its own end (only with `windDownMs`). */
+  /** Whether the workload phase is over and the script should finish (only with `windDownMs`). */
   readonly over: boolean;
-  /** One operation on etcd's v2 API, asked of this member by a program beside it. It is noted: `judgeV2` reads that. */
+  /**
+   * Runs one v2 API operation on a member, as a program on that member's machine would. It is recorded for
+   * the v2 checker.
+   */
   v2(member: number, request: V2Request): Script<V2Operation['outcome']>;
-  /** Begins to wait there for changes. Takes no time: a script that asks again and again sleeps between. */
+  /**
+   * Starts a v2 watch on a member. It takes no simulated time, so a script that retries must sleep in
+   * between.
+   */
   v2Watch(member: number, request: V2WatchRequest): V2WatchStart;
-  /** Writes down what the scenario's own checks are to know. `data` is plain. */
+  /** Records plain data for the scenario's own checks. */
   note(topic: string, data: unknown): void;
   sleep(ms: number): Script;
-  /** Null when the key is absent. */
+  /** Reads a key. The value is null if the key does not exist. */
   get(key: string): Script<CallResult<string | null>>;
   put(key: string, value: string): Script<CallResult<null>>;
-  /** Returns whether there was something to delete. */
+  /** Deletes a key. The value is whether the key existed. */
   delete(key: string): Script<CallResult<boolean>>;
-  /** Writes `value` if the key's value is `expected` (null: if it is absent), in one txn. Returns whether it did. */
+  /**
+   * Writes `value` in one txn if the key's value is `expected` (null: if the key does not exist). The
+   * result's value is whether it wrote.
+   */
   compareAndSwap(key: string, expected: string | null, value: string): Script<CallResult<boolean>>;
 }

@@ -22,13 +22,13 @@ import { clientRules } from './client_rules.ts';
 import { Cluster } from './cluster.ts';
 import { etcdFaults } from './faults/index.ts';
 import { Recovery } from './recovery.ts';
-import { judgeHistory } from './history_checks.ts';
+import { checkClusterHistory } from './history_checks.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './knobs.ts';
-import { Duties } from './liveness.ts';
+import { LivenessChecker } from './liveness.ts';
 import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
 import { reportProperties } from './report.ts';
 import type { MemberSettings, RunFacts, WorkloadClient } from './scenario.ts';
-import { Strikes } from './triggered_faults.ts';
+import { TriggeredFaults } from './triggered_faults.ts';
 import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
 
 /** Options of `etcd`. A setting that is absent has etcd's default. */
@@ -41,7 +41,10 @@ export interface EtcdOptions extends MemberSettings {
   readonly spares?: number;
   /** While a member is down, its raft messages reach the corresponding spare (default false). */
   readonly sparesTakeOver?: boolean;
-  /** Besides the nemesis, injects faults right after a member does something risky (default false). */
+  /**
+   * Whether to inject triggered faults in addition to the nemesis: faults right after a member does something
+   * risky (default false).
+   */
   readonly triggeredFaults?: boolean;
   /** Limits that differ from etcd's. With `drawn`, half of all seeds draw some (default: none). */
   readonly knobs?: Knobs | 'drawn';
@@ -51,7 +54,7 @@ export interface EtcdOptions extends MemberSettings {
 export interface EtcdState {
   /** Counts of what has happened, for coverage goals. */
   readonly facts: RunFacts;
-  /** The running leader of the highest term, or 0. */
+  /** The running leader with the highest term, or 0. */
   readonly leader: number;
   /** The keys with this prefix and their values, on the running member that has applied the most. */
   readonly keys: (prefix?: string) => Record<string, string>;
@@ -72,10 +75,10 @@ export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
 /** The nemesis of a scenario that has etcd. */
 export type EtcdNemesis = Nemesis & EtcdVerbs;
 
-const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a number from 0');
+const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a non-negative number');
 const limit = z.custom(
   (value) => value === Infinity || (Number.isInteger(value) && Number(value) >= 0),
-  'a whole number from 0',
+  'a non-negative integer',
 );
 
 const optionsSchema = z
@@ -154,7 +157,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
           parameters.knobs ??
           (knobs === 'drawn' ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member) : knobs),
       });
-      cluster.duties = new Duties(cluster);
+      cluster.liveness = new LivenessChecker(cluster);
       return instanceOf(cluster, triggeredFaults);
     },
   };
@@ -175,20 +178,22 @@ export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
   return clusters.get(world) ?? null;
 }
 
-/** The same, but throws UsageError if there is none. */
+/** Like `findCluster`, but throws UsageError if there is no cluster. */
 export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   const cluster = findCluster(run);
   if (cluster === null) throw new UsageError('this needs a scenario that has etcd() among its machines.');
   return cluster;
 }
 
-/** By world. Keeping the cluster out of `EtcdInstance` keeps the server's types out of the public API. */
+/**
+ * The cluster of each world. Keeping it out of `EtcdInstance` keeps the server's types out of the public API.
+ */
 const clusters = new WeakMap<World, Cluster>();
 
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
   const {
     world,
-    faultSchedule: { copies },
+    faultContext: { copies },
   } = cluster;
   const { knobs = {}, imported } = world.options;
   const records = imported?.map(recordOf);
@@ -209,15 +214,16 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
       ),
     startFaults(createNemesis) {
       if (!triggeredFaults) return;
-      const strikes = new Strikes(createNemesis('strikes'), (script, delayNs) =>
+      // This label seeds a random stream, so it must not change.
+      const triggered = new TriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
         world.shared.startNemesis(script, delayNs),
       );
-      world.onMoment = (moment, member) => strikes.pass(moment, member);
+      world.onTrigger = (trigger, member) => triggered.onTrigger(trigger, member);
     },
     beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
     heal: () => recovery.heal(),
     finalReads: () => recovery.finalReads(),
-    checkHistory: () => judgeHistory(cluster, copies.safetyLostNs),
+    checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
     report: () => reportProperties(cluster, recovery.result),
     damage: () => copies.damageReport(),
     summarize: (summary) => summarize(cluster, summary),

@@ -1,23 +1,23 @@
 /**
- * Connections that keep their order: clients' watch streams, and what members ask each other beside raft. When a link carries nothing any more,
- * both ends hear of it after a time.
+ * The ordered connections: clients' watch streams, and calls between members outside raft. When a link stops
+ * delivering, both ends notice after a timeout.
  */
 import type { WatchRequest, WatchResponse } from '../../../core/api/watch.ts';
 import type { ByteString } from '../../../core/base/bytes.ts';
 import { requestId, type RequestId } from '../../../core/base/ids.ts';
-import type { PeerAnswer, PeerCall } from '../../../core/server/ports.ts';
+import type { PeerResponse, PeerCall } from '../../../core/server/ports.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { otherTraffic } from '../../world/network.ts';
 import { peerCallTimeoutNs, streamTimeoutNs } from './limits.ts';
 import { Ev, type World } from './world.ts';
 
-/** What travels on a watch stream, to the member or to the client. */
+/** A frame on a watch stream, in either direction. */
 export type StreamFrame =
   | { readonly kind: 'open'; readonly window: number; readonly token: ByteString | undefined }
   | { readonly kind: 'request'; readonly request: WatchRequest }
   | { readonly kind: 'taken'; readonly count: number }
   | { readonly kind: 'response'; readonly response: WatchResponse }
-  /** The other end is gone, or can't be reached any more. */
+  /** The other end has closed the stream or is unreachable. */
   | { readonly kind: 'closed'; readonly reason: string };
 
 export interface StreamEnvelope {
@@ -28,14 +28,14 @@ export interface StreamEnvelope {
 interface Stream {
   readonly client: number;
   readonly member: number;
-  /** Arrival of the last frame in each direction: a connection keeps its order. */
+  /** The arrival time of the last frame in each direction, which keeps frames in order. */
   lastToMemberNs: number;
   lastToClientNs: number;
 }
 
 /**
- * Clients' watch streams: a connection each, in order and without loss while the link is open. A frame that the link does not carry
- * breaks the connection, and both ends hear of it some time later.
+ * Carries clients' watch streams. Each is a connection that is ordered and lossless while the link is open. A
+ * frame that cannot be delivered breaks the connection, and both ends notice after a timeout.
  */
 export class WatchTransport {
   private readonly world: World;
@@ -51,7 +51,7 @@ export class WatchTransport {
     return this.nextStream++;
   }
 
-  /** Opens a stream to a member; returns its id. */
+  /** Opens a stream to a member and returns its id. */
   open(client: number, member: number, window: number, token: ByteString | undefined): number {
     const stream = this.allocateId();
     this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0 });
@@ -83,10 +83,13 @@ export class WatchTransport {
     }
   }
 
-  /** When a frame arrives, or -1. What is lost on the way, or finds the queue full, is sent again, which takes time. */
+  /**
+   * Returns when a frame arrives, or -1 if the connection breaks. A frame that is lost or finds the queue
+   * full is retransmitted after a delay.
+   */
   private carry(from: number, to: number, frame: StreamFrame): number {
     const { network, scheduler } = this.world;
-    const bytes = network.isNarrow(from, to) ? frameBytes(frame) : 0;
+    const bytes = network.isBandwidthLimited(from, to) ? frameBytes(frame) : 0;
     for (let lateNs = 0; lateNs <= streamTimeoutNs; lateNs += streamTimeoutNs / 8) {
       const passage = network.send(from, to, scheduler.nowNs + lateNs, otherTraffic, bytes);
       if (passage.corrupt) return -1;
@@ -110,21 +113,24 @@ export class WatchTransport {
     this.world.scheduler.schedule(atNs, Ev.stream, target, 0, 0, envelope);
   }
 
-  /** The connection between the two was given up. */
+  /** Breaks all streams between a client and a member. */
   reset(client: number, member: number): void {
     for (const [id, stream] of this.streams) {
       if (stream.client === client && stream.member === member) this.break(id, stream);
     }
   }
 
-  /** The kernel of the member's machine closes the connections of a process that is gone: clients hear of it after one way. */
+  /**
+   * Closes a member's streams as its kernel would after the process exits. Clients notice after one network
+   * delay.
+   */
   closeAll(member: number): void {
     for (const [id, stream] of this.streams) {
       if (stream.member === member) this.toClient(id, { kind: 'closed', reason: 'connection lost' });
     }
   }
 
-  /** The member's process is gone: its connections end. */
+  /** Breaks the streams of a member whose process has ended. */
   memberDown(member: number): void {
     for (const [id, stream] of this.streams) if (stream.member === member) this.break(id, stream);
   }
@@ -134,16 +140,16 @@ export class WatchTransport {
   }
 }
 
-/** A question of one member to another, on its way there and back. */
+/** A call from one member to another. */
 export interface PeerCallEnvelope {
   readonly from: number;
   readonly token: number;
-  /** The asker's. */
+  /** The caller's incarnation. */
   readonly incarnation: number;
   readonly call: PeerCall;
 }
 
-/** Carries what members ask each other beside raft: an HTTP call, whose asker always hears something. */
+/** Carries the HTTP calls between members. The caller always gets either a response or a timeout. */
 export class PeerCallTransport {
   private readonly world: World;
   private readonly open = new Map<RequestId, { readonly to: number; readonly envelope: PeerCallEnvelope }>();
@@ -160,15 +166,18 @@ export class PeerCallTransport {
       this.fail(envelope);
       return;
     }
-    const sendEvent = trace.add(Kind.peerCall, from, cause, to, trace.string(call.kind));
-    const bytes = network.isNarrow(from, to) ? frameBytes(call) : 0;
+    const sendEvent = trace.add(Kind.peerRequest, from, cause, to, trace.string(call.kind));
+    const bytes = network.isBandwidthLimited(from, to) ? frameBytes(call) : 0;
     const passage = network.send(from, to, scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate === 'deliver' && !passage.corrupt) {
-      scheduler.schedule(passage.deliverNs, Ev.peerCall, to, sendEvent, from, envelope);
+      scheduler.schedule(passage.deliverNs, Ev.peerRequest, to, sendEvent, from, envelope);
     } else this.fail(envelope);
   }
 
-  /** The call reached the machine. Returns the id to answer it by, or null when nobody takes it. */
+  /**
+   * Called when a call reaches the machine. Returns the id for its response, or null if it cannot be
+   * delivered.
+   */
   arrive(to: number, envelope: PeerCallEnvelope, up: boolean): RequestId | null {
     if (!up || !this.world.network.isOpen(envelope.from, to)) {
       this.fail(envelope);
@@ -179,24 +188,24 @@ export class PeerCallTransport {
     return id;
   }
 
-  answer(id: RequestId, cause: number, answer: PeerAnswer): void {
+  respond(id: RequestId, cause: number, response: PeerResponse): void {
     const { network, scheduler, trace } = this.world;
     const call = this.open.get(id);
     if (call === undefined) return;
     this.open.delete(id);
     const { to: from, envelope } = call;
-    const { from: asker, token, incarnation } = envelope;
-    const sendEvent = trace.add(Kind.peerAnswer, from, cause, asker, trace.string(answer.kind));
-    const bytes = network.isNarrow(from, asker) ? frameBytes(answer) : 0;
-    const passage = network.send(from, asker, scheduler.nowNs, otherTraffic, bytes);
+    const { from: caller, token, incarnation } = envelope;
+    const sendEvent = trace.add(Kind.peerResponse, from, cause, caller, trace.string(response.kind));
+    const bytes = network.isBandwidthLimited(from, caller) ? frameBytes(response) : 0;
+    const passage = network.send(from, caller, scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate !== 'deliver' || passage.corrupt) this.fail(envelope);
     else {
-      const payload: PeerAnswerEnvelope = { from, token, answer, sendEvent };
-      scheduler.schedule(passage.deliverNs, Ev.peerAnswer, asker, sendEvent, incarnation, payload);
+      const payload: PeerResponseEnvelope = { from, token, response, sendEvent };
+      scheduler.schedule(passage.deliverNs, Ev.peerResponse, caller, sendEvent, incarnation, payload);
     }
   }
 
-  /** The member's process is gone: what it was asked, it does not answer. */
+  /** Fails the pending calls to a member whose process has ended. */
   memberDown(member: number): void {
     for (const [id, { to, envelope }] of this.open) {
       if (to !== member) continue;
@@ -205,24 +214,24 @@ export class PeerCallTransport {
     }
   }
 
-  /** Nobody answers: the asker's connection runs into its timeout. */
+  /** Makes the caller time out. */
   private fail({ from, token, incarnation }: PeerCallEnvelope): void {
     const { scheduler } = this.world;
-    const payload: PeerAnswerEnvelope = { from: 0, token, answer: null, sendEvent: -1 };
-    scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerAnswer, from, -1, incarnation, payload);
+    const payload: PeerResponseEnvelope = { from: 0, token, response: null, sendEvent: -1 };
+    scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerResponse, from, -1, incarnation, payload);
   }
 }
 
-export interface PeerAnswerEnvelope {
-  /** Who answers; 0: nobody. */
+export interface PeerResponseEnvelope {
+  /** The responding member, or 0 on a timeout. */
   readonly from: number;
   readonly token: number;
-  readonly answer: PeerAnswer | null;
-  /** Trace row of the answer's sending, -1 if there is none. */
+  readonly response: PeerResponse | null;
+  /** The trace event of the response's send, or -1. */
   readonly sendEvent: number;
 }
 
-/** How much room a value takes on the wire, roughly as protobuf would: texts and bytes as they are, a few bytes for each field. */
+/** Estimates a value's protobuf size: the length of strings and byte arrays, plus a few bytes per field. */
 export function frameBytes(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return 2 + value.length;
   if (typeof value === 'number' || typeof value === 'bigint') return 5;

@@ -1,9 +1,12 @@
 /**
- * Carries raft messages, snapshots and clients' calls over the virtual network, and writes both of their ends into the trace.
+ * Carries raft messages, snapshots and client calls over the virtual network, and traces each send and
+ * delivery.
  *
- * Raft messages may come twice, late or never. A snapshot has a connection of its own, whose sender hears whether it arrived. Calls travel over
- * TCP: once, or never. A frame in which a bit has flipped is never handed over: the receiver's machine sees the checksum and gives up the
- * connection, with all that is still on its way there.
+ * - A raft message can be duplicated, delayed or lost.
+ * - A snapshot has its own connection, and its sender learns whether it arrived.
+ * - A client call travels over TCP, so it arrives at most once.
+ * - A corrupted frame is never delivered. The receiver detects the bad checksum and resets the connection,
+ *   which loses everything else in flight on it.
  */
 import type { ClientRequest, ClientResponse } from '../../../core/api/rpcs.ts';
 import { assert } from '../../../core/base/assert.ts';
@@ -31,10 +34,10 @@ import { Ev, type World } from './world.ts';
 
 const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDuplicate } = Kind;
 
-/** A message on its way: the object itself, or its bytes in wire mode. Never changed after it was sent. */
+/** A message in flight: the object itself, or its bytes in wire mode. It is never mutated after the send. */
 type InFlight = Message | Uint8Array;
 
-/** A client's request on its way to a member. `operation` is the history's id. */
+/** A client's request in flight. `operation` is its id in the history. */
 export interface RequestEnvelope {
   readonly client: number;
   readonly call: RequestId;
@@ -45,14 +48,14 @@ export interface RequestEnvelope {
   readonly respond?: (response: ClientResponse) => void;
 }
 
-/** The answer on its way back; null when the member's machine refused the connection. */
+/** A response in flight. `response` is null if the member's machine refused the connection. */
 export interface ResponseEnvelope {
   readonly call: RequestId;
   readonly operation: number;
   readonly response: ClientResponse | null;
 }
 
-/** A snapshot on its way: over a connection of its own, whose sender learns whether it arrived. */
+/** A snapshot in flight. */
 export interface SnapshotEnvelope {
   readonly message: InFlight;
   readonly database: Uint8Array;
@@ -60,8 +63,8 @@ export interface SnapshotEnvelope {
   readonly incarnation: number;
 }
 
-/** Something between two endpoints: `kind` is the event's that its arrival is. */
-interface Travelling {
+/** Anything in flight between two endpoints. `kind` is the scheduler event of its arrival. */
+interface InFlightItem {
   readonly kind: number;
   readonly to: number;
   readonly sendEvent: number;
@@ -69,10 +72,10 @@ interface Travelling {
   readonly payload: unknown;
 }
 
-/** A held message, with what is needed to send it on when its link is mended. */
-interface Held extends Travelling {
-  /** What the network calls it. */
-  readonly sort: number;
+/** A held message, with what is needed to deliver it when the link is healed. */
+interface HeldItem extends InFlightItem {
+  /** The message's traffic class. */
+  readonly trafficClass: number;
 }
 
 const reasonCode = Object.fromEntries(dropReasons.map((name, code) => [name, code])) as Readonly<
@@ -96,16 +99,16 @@ export class Transport {
   }
 
   /**
-   * Raft takes any of its messages twice, so links may double them. Not so a proposal on its way to the leader: it is a client's
-   * write, which etcd would apply twice; its peers talk over TCP, where a message arrives once or never.
+   * Sends a raft message. Raft tolerates duplicates, so links may duplicate it. The exception is a forwarded
+   * proposal, which etcd would apply twice. Real peers use TCP, so that cannot happen.
    */
   sendMessage(from: number, cause: number, message: Message): void {
     const { world } = this;
     const { to, type } = message;
-    // A client may add a member at an address where no machine is.
+    // A client can add a member at an address that has no machine.
     if (to > world.machines) return;
     const sendEvent = this.recordSend(from, cause, message, 0);
-    const narrow = world.network.isNarrow(from, to);
+    const narrow = world.network.isBandwidthLimited(from, to);
     const bytes = narrow ? encodeMessage(message).length : 0;
     const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
     if (passage.fate === 'drop') {
@@ -114,7 +117,7 @@ export class Transport {
     }
     const payload: InFlight = world.wireMode ? encodeMessage(message) : message;
     if (passage.fate === 'hold') {
-      const held: Held = { kind: Ev.message, sort: type, to, sendEvent, from, payload };
+      const held: HeldItem = { kind: Ev.message, trafficClass: type, to, sendEvent, from, payload };
       this.hold(held);
       return;
     }
@@ -128,12 +131,12 @@ export class Transport {
     }
   }
 
-  private sendDamaged(atNs: number, { kind, to, sendEvent, from, payload }: Travelling): void {
+  private sendDamaged(atNs: number, { kind, to, sendEvent, from, payload }: InFlightItem): void {
     const frame = this.corruption.damage(from, to, kind, payload);
     this.world.scheduler.schedule(atNs, Ev.corrupted, to, sendEvent, from, frame);
   }
 
-  /** Writes the sender's end into the trace. Returns its row. */
+  /** Traces the send and returns its trace event. */
   private recordSend(from: number, cause: number, message: Message, otherBytes: number): number {
     const { trace } = this.world;
     const sendEvent = trace.begin(kindSend, from, cause);
@@ -154,7 +157,7 @@ export class Transport {
     return sendEvent;
   }
 
-  /** A snapshot is sent whole or not at all; links do not double it, for it travels over TCP. */
+  /** Sends a snapshot. It arrives whole or not at all, and is never duplicated. */
   sendSnapshot(
     from: number,
     cause: number,
@@ -170,14 +173,14 @@ export class Transport {
       incarnation,
     };
     const { to, type } = message;
-    const bytes = world.network.isNarrow(from, to) ? encodeMessage(message).length + database.length : 0;
+    const bytes = world.network.isBandwidthLimited(from, to) ? encodeMessage(message).length + database.length : 0;
     const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
     if (passage.corrupt && passage.fate === 'deliver') {
       this.sendDamaged(passage.deliverNs, { kind: Ev.snapshot, to, sendEvent, from, payload: envelope });
     } else if (passage.fate === 'deliver') {
       world.scheduler.schedule(passage.deliverNs, Ev.snapshot, to, sendEvent, from, envelope);
     } else if (passage.fate === 'hold') {
-      const held: Held = { kind: Ev.snapshot, sort: type, to, sendEvent, from, payload: envelope };
+      const held: HeldItem = { kind: Ev.snapshot, trafficClass: type, to, sendEvent, from, payload: envelope };
       this.hold(held);
     } else {
       this.drop(to, sendEvent, from, type, passage.reason);
@@ -185,7 +188,9 @@ export class Transport {
     }
   }
 
-  /** Returns the snapshot's message, or null when nobody takes it; either way the sender will hear of it. */
+  /**
+   * Delivers a snapshot. Returns its message, or null if it is dropped. The sender is notified either way.
+   */
   arriveSnapshot(
     to: number,
     sendEvent: number,
@@ -201,14 +206,17 @@ export class Transport {
   private reportSnapshot(sender: number, receiver: number, incarnation: number, arrived: boolean): void {
     const { world } = this;
     const back = world.network.send(receiver, sender, world.scheduler.nowNs);
-    // Without an answer the sender's connection runs into its timeout.
-    const heard = arrived && back.fate === 'deliver';
+    // Without an acknowledgement, the sender times out.
+    const acknowledged = arrived && back.fate === 'deliver';
     const atNs =
-      heard && back.fate === 'deliver' ? back.deliverNs : world.scheduler.nowNs + snapshotTimeoutNs;
-    world.scheduler.schedule(atNs, Ev.snapshotSent, sender, receiver, incarnation, heard);
+      acknowledged && back.fate === 'deliver' ? back.deliverNs : world.scheduler.nowNs + snapshotTimeoutNs;
+    world.scheduler.schedule(atNs, Ev.snapshotSent, sender, receiver, incarnation, acknowledged);
   }
 
-  /** A message reached the member's machine. Returns it with its trace row, or null when nobody takes it. */
+  /**
+   * Delivers a message to a member's machine and sets `arrivalEvent`. Returns the message, or null if it is
+   * dropped.
+   */
   arrive(
     to: number,
     sendEvent: number,
@@ -234,11 +242,11 @@ export class Transport {
       message.type,
     );
     this.world.facts.deliveredMessages++;
-    this.delivered.note(from, to, message.type, sendEvent, payload);
+    this.delivered.record(from, to, message.type, sendEvent, payload);
     return message;
   }
 
-  /** Trace row of the last arrival: the cause of what the receiver does with it. */
+  /** The trace event of the last delivery, which is the cause of the receiver's next events. */
   arrivalEvent = -1;
 
   private drop(to: number, sendEvent: number, from: number, type: number, reason: DropReason): void {
@@ -266,23 +274,23 @@ export class Transport {
     payload: unknown,
   ): void {
     const { world } = this;
-    const bytes = world.network.isNarrow(from, to) ? frameBytes(payload) : 0;
+    const bytes = world.network.isBandwidthLimited(from, to) ? frameBytes(payload) : 0;
     const passage = world.network.send(from, to, world.scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate === 'drop') {
       world.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[passage.reason]);
       world.facts.dropped(passage.reason);
     } else if (passage.fate === 'hold') {
-      const held: Held = { kind, sort: otherTraffic, to, sendEvent, from, payload };
+      const held: HeldItem = { kind, trafficClass: otherTraffic, to, sendEvent, from, payload };
       this.hold(held);
     } else if (passage.corrupt) {
       this.sendDamaged(passage.deliverNs, { kind, to, sendEvent, from, payload });
     } else {
-      // Requests travel on one TCP connection: a second copy never reaches the application.
+      // Requests travel over TCP, so a duplicate never reaches the application.
       world.scheduler.schedule(passage.deliverNs, kind, to, sendEvent, from, payload);
     }
   }
 
-  /** A request or response reached the other end. Returns its trace row, or -1 when it was cut off on its way. */
+  /** Delivers a request or response. Returns its trace event, or -1 if a partition dropped it in flight. */
   arriveCall(to: number, sendEvent: number, from: number, operation: number, isRequest: boolean): number {
     const { world } = this;
     if (!world.network.isOpen(from, to)) {
@@ -298,7 +306,7 @@ export class Transport {
     );
   }
 
-  /** Lets a link deliver once more what it delivered last of a type: now, as second copies. */
+  /** Delivers duplicates of the last `count` messages of a type that a link delivered. */
   repeat(from: number, to: number, type: number, count: number): void {
     const { scheduler } = this.world;
     for (const { sendEvent, payload } of this.delivered.last(from, to, type, count)) {
@@ -307,8 +315,8 @@ export class Transport {
   }
 
   /**
-   * Brings what a link delivered to any member. Of a message that is cut the receiver's reader gets what is left; as its frame said how long it
-   * is, the connection ends there, whatever was read.
+   * Replays a link's recent messages to any member. A truncated message is passed to the decoder and then
+   * dropped, because it is shorter than its frame declares.
    */
   forge(from: number, to: number, type: number, { last, reaches, percent }: Forgery): void {
     const { scheduler } = this.world;
@@ -318,23 +326,23 @@ export class Transport {
         continue;
       }
       const whole = payload instanceof Uint8Array ? payload : encodeMessage(payload as Message);
-      refuseOrRead(whole.subarray(0, Math.floor((whole.length * percent) / 100)));
+      tryDecode(whole.subarray(0, Math.floor((whole.length * percent) / 100)));
       this.drop(reaches, sendEvent, from, type, 'corrupt');
     }
   }
 
-  private hold(item: Held): void {
+  private hold(item: HeldItem): void {
     const { network, scheduler } = this.world;
     const release = (): void => {
-      const passage = network.send(item.from, item.to, scheduler.nowNs, item.sort);
+      const passage = network.send(item.from, item.to, scheduler.nowNs, item.trafficClass);
       const at = passage.deliverNs >= 0 ? passage.deliverNs : scheduler.nowNs;
       scheduler.schedule(at, item.kind, item.to, item.sendEvent, item.from, item.payload);
     };
-    network.hold(item.from, item.to, { release, lose: () => this.lose([item], 'loss') }, item.sort);
+    network.hold(item.from, item.to, { release, lose: () => this.lose([item], 'loss') }, item.trafficClass);
   }
 
-  /** Messages, snapshots and calls that never arrive, for this reason: what waited for its link, or was on its way. */
-  lose(messages: readonly Travelling[], reason: DropReason): void {
+  /** Drops held or in-flight messages, snapshots and calls, and traces the reason. */
+  lose(messages: readonly InFlightItem[], reason: DropReason): void {
     for (const { kind, to, sendEvent, from, payload } of messages) {
       if (kind === Ev.request || kind === Ev.response) {
         const { operation } = payload as RequestEnvelope | ResponseEnvelope;
@@ -353,8 +361,11 @@ function messageOf(payload: unknown): Message {
   return payload instanceof Uint8Array ? decodeMessage(payload) : (payload as Message);
 }
 
-/** Anything but a ProtobufError would end the receiver. */
-function refuseOrRead(bytes: Uint8Array): void {
+/**
+ * Decodes the bytes to check that the decoder throws nothing but a ProtobufError, which would crash the
+ * receiver.
+ */
+function tryDecode(bytes: Uint8Array): void {
   try {
     decodeMessage(bytes);
   } catch (error) {
@@ -362,7 +373,7 @@ function refuseOrRead(bytes: Uint8Array): void {
   }
 }
 
-/** A frame with a flipped bit. Its bytes are there only in wire mode; the checksum is the one that the sender computed. */
+/** A frame with a flipped bit. `bytes` is set only in wire mode. `checksum` is the sender's. */
 export interface DamagedFrame {
   readonly kind: number;
   readonly payload: unknown;
@@ -371,9 +382,9 @@ export interface DamagedFrame {
 }
 
 /**
- * Flipped bits on the wire. etcd's messages have no checksums of their own: TCP (and TLS) have them. So a damaged frame is never given
- * to a member; the receiver's machine sees that the checksum differs and gives the connection up, and with it is lost what is still on
- * its way there. New messages go over a new connection at once.
+ * Models bit flips on the wire. etcd relies on the checksums of TCP and TLS, so a member never sees a damaged
+ * frame. The receiving machine resets the connection, which loses everything else in flight on it. New
+ * messages use a new connection at once.
  */
 class Corruption {
   private readonly world: World;
@@ -384,7 +395,7 @@ class Corruption {
     this.transport = transport;
   }
 
-  /** The frame that this becomes on its way. */
+  /** Returns the damaged version of a payload. */
   damage(from: number, to: number, kind: number, payload: unknown): DamagedFrame {
     if (!(payload instanceof Uint8Array)) return { kind, payload, bytes: null, checksum: 0 };
     const bytes = payload.slice();
@@ -396,28 +407,28 @@ class Corruption {
   arrive(to: number, sendEvent: number, from: number, frame: DamagedFrame): void {
     const { kind, payload, bytes, checksum } = frame;
     const noticed = bytes === null || crc32c(0, bytes) !== checksum;
-    assert(noticed, 'a damaged frame has another checksum than its sender computed');
+    assert(noticed, "a damaged frame must not match its sender's checksum");
     const { network } = this.world;
-    const damaged: Travelling = { kind, to, sendEvent, from, payload };
+    const damaged: InFlightItem = { kind, to, sendEvent, from, payload };
     if (!network.isOpen(from, to)) {
       this.transport.lose([damaged], 'partition');
       return;
     }
     this.transport.lose([damaged], 'corrupt');
-    // A snapshot has a connection of its own.
+    // A snapshot has its own connection, so nothing else is lost.
     if (kind === Ev.request) this.resetCalls(from, to);
     else if (kind === Ev.response) this.resetCalls(to, from);
     else if (kind !== Ev.snapshot) this.resetMessages(from, to);
   }
 
-  /** Members speak to each other over one connection in each direction. */
+  /** Members use one connection per direction. */
   private resetMessages(from: number, to: number): void {
     this.loseWaiting((kind, target, b) => {
       return (kind === Ev.message || kind === Ev.messageCopy) && target === to && b === from;
     });
   }
 
-  /** A client has one connection to a member, for its calls both ways and for its watch streams. */
+  /** A client has one connection to a member, which carries its requests, responses and watch streams. */
   private resetCalls(client: number, member: number): void {
     this.loseWaiting(
       (kind, target, b) =>
@@ -429,7 +440,7 @@ class Corruption {
 
   private loseWaiting(matches: (kind: number, target: number, b: number) => boolean): void {
     const waiting = this.world.scheduler.takeOut((kind, target, _a, b) => matches(kind, target, b));
-    const lost = waiting.map(({ kind, target, a, b, payload }): Travelling => {
+    const lost = waiting.map(({ kind, target, a, b, payload }): InFlightItem => {
       return { kind, to: target, sendEvent: a, from: b, payload };
     });
     this.transport.lose(lost, 'reset');
@@ -443,14 +454,14 @@ interface Delivered {
   readonly payload: unknown;
 }
 
-/** In two arrays, so that nothing is made for a message that is noted. */
+/** A ring buffer in two parallel arrays, so that recording a message allocates nothing. */
 interface Ring {
   readonly sendEvents: number[];
   readonly payloads: unknown[];
   next: number;
 }
 
-/** The last messages of each type that each link delivered, so that they can come once more. */
+/** The last few messages of each type that each link delivered, kept for `repeat` and `forge`. */
 class DeliveredMessages {
   private readonly endpoints: number;
   private readonly rings: (Ring | undefined)[] = [];
@@ -459,7 +470,7 @@ class DeliveredMessages {
     this.endpoints = endpoints;
   }
 
-  note(from: number, to: number, type: number, sendEvent: number, payload: unknown): void {
+  record(from: number, to: number, type: number, sendEvent: number, payload: unknown): void {
     const slot = (from * (this.endpoints + 1) + to) * typesMax + type;
     const ring = (this.rings[slot] ??= { sendEvents: [], payloads: [], next: 0 });
     ring.sendEvents[ring.next] = sendEvent;
@@ -467,7 +478,7 @@ class DeliveredMessages {
     ring.next = (ring.next + 1) % rememberedMessages;
   }
 
-  /** Up to `count` of them, the oldest first. */
+  /** Returns up to `count` of the last messages, oldest first. */
   last(from: number, to: number, type: number, count: number): readonly Delivered[] {
     const ring = this.rings[(from * (this.endpoints + 1) + to) * typesMax + type];
     if (ring === undefined) return [];

@@ -1,12 +1,14 @@
 /**
- * Strikes: faults that follow what members do, beside whatever a story has in mind. A story's own faults come at random times, and hardly ever in
- * the few milliseconds in which a member is vulnerable.
+ * Triggered faults: faults that are injected right after a member does something risky, in addition to the
+ * scenario's nemesis. A nemesis picks random times, so it rarely hits the few milliseconds in which a member
+ * is vulnerable.
  *
- *     moment     n2 gives its vote in a term that it knew before
- *     strike     at a random time within the next millisecond its power fails, and soon again while it recovers
+ *     trigger    n2 grants a vote in a term that it already knew
+ *     fault      it loses power within the next millisecond, and again while it recovers
  *
- * Each run draws from its seed which moments it waits for, and how many of them it lets pass. What is done is recorded as every other fault is, so a
- * replay plays the record and draws nothing. Stories that promise something which holds only while nobody disturbs them say so (`calm`).
+ * Each run draws from its seed which triggers it waits for, and how many occurrences it skips. The faults are
+ * recorded in the fault schedule like any others, so a replay draws nothing. A scenario whose properties hold
+ * only without extra faults must leave `triggeredFaults` off.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { snapDirectory } from '../../../core/server/boot.ts';
@@ -17,62 +19,66 @@ import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { EtcdVerbs } from './nemesis.ts';
-import type { Moment } from './world.ts';
+import type { Trigger } from './world.ts';
 
 type EtcdNemesis = Nemesis & EtcdVerbs;
 
-/** What is done to the member, and how it comes back. */
-type Strike = (story: EtcdNemesis, member: number) => Script;
+/** A script that injects a fault on a member and then heals it. */
+type FaultScript = (nemesis: EtcdNemesis, member: number) => Script;
 
-interface Ambush {
-  readonly moment: Moment;
-  readonly strike: Strike;
-  /** In so many runs of a hundred. */
+interface TriggeredFault {
+  readonly trigger: Trigger;
+  readonly script: FaultScript;
+  /** The percentage of runs in which this fault is armed. */
   readonly percent: number;
-  /** Up to so many of these moments pass before. */
+  /** The most occurrences of the trigger that are skipped first. */
   readonly skipMax: number;
-  /** The strike comes at a random time within this. */
+  /** The fault starts at a random delay of up to this long after the trigger. */
   readonly withinMs: number;
-  /** Not in smaller clusters. */
+  /** The smallest cluster that the fault applies to. */
   readonly membersMin?: number;
-  /** Whether and when it lies in wait is drawn from a stream of this name, so that it moves only the runs in which it strikes. New ones have one. */
+  /**
+   * The label of a separate random stream for arming this fault, so that adding it changes only the runs in
+   * which it fires. Give every new entry one, and never rename one.
+   */
   readonly stream?: string;
 }
 
-const ambushes: readonly Ambush[] = [
-  { moment: 'lateVote', strike: powerLosses, percent: 80, skipMax: 0, withinMs: 1 },
-  { moment: 'vote', strike: powerLosses, percent: 15, skipMax: 6, withinMs: 1 },
-  { moment: 'start', strike: powerLosses, percent: 15, skipMax: 5, withinMs: 5 },
-  { moment: 'sync', strike: powerLosses, percent: 10, skipMax: 500, withinMs: 4 },
-  { moment: 'change', strike: powerLosses, percent: 40, skipMax: 9, withinMs: 20 },
-  { moment: 'change', strike: waitingChange, percent: 60, skipMax: 9, withinMs: 0.2 },
-  { moment: 'snapshotSaved', strike: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
-  { moment: 'snapshotSaved', strike: oneLagsBehind, percent: 15, skipMax: 3, withinMs: 1000 },
-  { moment: 'snapshotSent', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
-  { moment: 'snapshotSent', strike: shortBreak, percent: 30, skipMax: 1, withinMs: 0 },
-  { moment: 'snapshotInstalled', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
-  { moment: 'alarm', strike: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
-  { moment: 'lead', strike: standstill, percent: 10, skipMax: 3, withinMs: 3000 },
-  { moment: 'lead', strike: oldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
-  { moment: 'lead', strike: longTail, percent: 25, skipMax: 1, withinMs: 3000 },
-  { moment: 'lease', strike: failedTransfers, percent: 25, skipMax: 5, withinMs: 2000 },
-  { moment: 'alarm', strike: missesMuch, percent: 70, skipMax: 2, withinMs: 10 },
-  { moment: 'change', strike: missesMuch, percent: 25, skipMax: 9, withinMs: 100 },
-  { moment: 'snapshotSaved', strike: missesMuch, percent: 20, skipMax: 5, withinMs: 1000 },
-  { moment: 'fragment', strike: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
-  { moment: 'watchFromPast', strike: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
-  // Few stories change their members, and often the one who is struck is the one who leaves.
+const triggeredFaults: readonly TriggeredFault[] = [
+  { trigger: 'lateVote', script: powerLosses, percent: 80, skipMax: 0, withinMs: 1 },
+  { trigger: 'vote', script: powerLosses, percent: 15, skipMax: 6, withinMs: 1 },
+  { trigger: 'start', script: powerLosses, percent: 15, skipMax: 5, withinMs: 5 },
+  { trigger: 'sync', script: powerLosses, percent: 10, skipMax: 500, withinMs: 4 },
+  { trigger: 'change', script: powerLosses, percent: 40, skipMax: 9, withinMs: 20 },
+  { trigger: 'change', script: stallBeforeConfChange, percent: 60, skipMax: 9, withinMs: 0.2 },
+  { trigger: 'snapshotSaved', script: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
+  { trigger: 'snapshotSaved', script: lagThenCrashAll, percent: 15, skipMax: 3, withinMs: 1000 },
+  { trigger: 'snapshotSent', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'snapshotSent', script: briefPartition, percent: 30, skipMax: 1, withinMs: 0 },
+  { trigger: 'snapshotInstalled', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'alarm', script: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
+  { trigger: 'lead', script: pauseLeader, percent: 10, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: replayOldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: longTail, percent: 25, skipMax: 1, withinMs: 3000 },
+  { trigger: 'lease', script: failedTransfers, percent: 25, skipMax: 5, withinMs: 2000 },
+  { trigger: 'alarm', script: forceSnapshot, percent: 70, skipMax: 2, withinMs: 10 },
+  { trigger: 'change', script: forceSnapshot, percent: 25, skipMax: 9, withinMs: 100 },
+  { trigger: 'snapshotSaved', script: forceSnapshot, percent: 20, skipMax: 5, withinMs: 1000 },
+  { trigger: 'fragment', script: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
+  { trigger: 'watchFromPast', script: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
+  // A second chance, because few scenarios change the membership and the target is often the member that
+  // leaves.
   {
-    moment: 'change',
-    strike: waitingChange,
+    trigger: 'change',
+    script: stallBeforeConfChange,
     percent: 80,
     skipMax: 25,
     withinMs: 0.2,
     stream: 'later change',
   },
   {
-    moment: 'lead',
-    strike: overtaken,
+    trigger: 'lead',
+    script: replaceUnwrittenEntries,
     percent: 40,
     membersMin: 5,
     skipMax: 1,
@@ -80,49 +86,49 @@ const ambushes: readonly Ambush[] = [
     stream: 'overtaken',
   },
   {
-    moment: 'snapshotSaved',
-    strike: slowBackend,
+    trigger: 'snapshotSaved',
+    script: slowBackend,
     percent: 40,
     skipMax: 8,
     withinMs: 500,
     stream: 'slow backend',
   },
-  { moment: 'snapshotCame', strike: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
+  { trigger: 'snapshotReceived', script: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
   {
-    moment: 'commit',
-    strike: cleanStop,
+    trigger: 'commit',
+    script: cleanStop,
     percent: 25,
     skipMax: 60,
     withinMs: 0.2,
     stream: 'stop in a commit',
   },
   {
-    moment: 'snapshotCame',
-    strike: cleanStop,
+    trigger: 'snapshotReceived',
+    script: cleanStop,
     percent: 15,
     skipMax: 2,
     withinMs: 10,
     stream: 'stop in a snapshot',
   },
   {
-    moment: 'lease',
-    strike: lostAnswers,
+    trigger: 'lease',
+    script: dropResponses,
     percent: 30,
     skipMax: 8,
     withinMs: 0.1,
     stream: 'answers after a lease',
   },
   {
-    moment: 'sync',
-    strike: lostAnswers,
+    trigger: 'sync',
+    script: dropResponses,
     percent: 15,
     skipMax: 500,
     withinMs: 0.1,
     stream: 'answers after a sync',
   },
   {
-    moment: 'lead',
-    strike: idleDoubter,
+    trigger: 'lead',
+    script: partitionIdleFollower,
     percent: 10,
     membersMin: 3,
     skipMax: 1,
@@ -131,296 +137,325 @@ const ambushes: readonly Ambush[] = [
   },
 ];
 
-/** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
+/** The percentage of runs in which failpoints are armed, and the most that are armed, all on one member. */
 const failpointsPercent = 20;
 const failpointsMax = 3;
 
-/** A run's ambushes. */
-export class Strikes {
-  private readonly story: EtcdNemesis;
+/** The triggered faults of one run. */
+export class TriggeredFaults {
+  private readonly nemesis: EtcdNemesis;
   private readonly random: RandomStream;
   private readonly begin: (script: Script, delayNs: number) => void;
-  private waiting: { readonly ambush: Ambush; skip: number }[];
+  private waiting: { readonly fault: TriggeredFault; skip: number }[];
 
-  /** `begin` starts a script beside the story's own. */
-  constructor(story: EtcdNemesis, begin: (script: Script, delayNs: number) => void) {
-    this.story = story;
-    this.random = story.random;
+  /** `begin` starts a script concurrently with the scenario's nemesis. */
+  constructor(nemesis: EtcdNemesis, begin: (script: Script, delayNs: number) => void) {
+    this.nemesis = nemesis;
+    this.random = nemesis.random;
     this.begin = begin;
     const streams = new Map(
-      ambushes.map((each) => [each, each.stream === undefined ? this.random : this.random.fork(each.stream)]),
+      triggeredFaults.map((each) => [each, each.stream === undefined ? this.random : this.random.fork(each.stream)]),
     );
     this.waiting = [...streams]
       .filter(
         ([{ percent, membersMin = 1 }, random]) =>
-          story.members.length >= membersMin && random.chance(percent, 100),
+          nemesis.members.length >= membersMin && random.chance(percent, 100),
       )
-      .map(([ambush, random]) => ({ ambush, skip: random.between(0, ambush.skipMax) }));
+      .map(([fault, random]) => ({ fault, skip: random.between(0, fault.skipMax) }));
     if (this.random.chance(failpointsPercent, 100)) {
       const anywhere = {
-        moment: 'failpoint',
-        strike: comeBack,
+        trigger: 'failpoint',
+        script: restartSoon,
         percent: 100,
         skipMax: 0,
         withinMs: 0,
       } as const;
-      for (let i = 0; i < failpointsMax; i++) this.waiting.push({ ambush: anywhere, skip: 0 });
-      begin(armSome(story), 1);
+      for (let i = 0; i < failpointsMax; i++) this.waiting.push({ fault: anywhere, skip: 0 });
+      begin(armFailpoints(nemesis), 1);
     }
   }
 
-  pass(moment: Moment, member: number): void {
-    if (!this.waiting.some(({ ambush }) => ambush.moment === moment)) return;
-    const due = this.waiting.find((one) => one.ambush.moment === moment && one.skip-- === 0);
+  onTrigger(trigger: Trigger, member: number): void {
+    if (!this.waiting.some(({ fault }) => fault.trigger === trigger)) return;
+    const due = this.waiting.find((one) => one.fault.trigger === trigger && one.skip-- === 0);
     if (due === undefined) return;
     this.waiting = this.waiting.filter((one) => one !== due);
-    const { strike, withinMs } = due.ambush;
-    this.begin(strike(this.story, member), 1 + this.random.below(withinMs * nsPerMs + 1));
+    const { script, withinMs } = due.fault;
+    this.begin(script(this.nemesis, member), 1 + this.random.below(withinMs * nsPerMs + 1));
   }
 }
 
-function* armSome(story: EtcdNemesis): Script {
-  yield* story.sleepBetween(1, 8000);
-  const [member = 1] = story.some(1);
-  for (let i = story.random.between(1, failpointsMax); i > 0; i--)
-    story.failpoint(member, story.random.pick(failpointSites), story.random.below(40));
+function* armFailpoints(nemesis: EtcdNemesis): Script {
+  yield* nemesis.sleepBetween(1, 8000);
+  const [member = 1] = nemesis.some(1);
+  for (let i = nemesis.random.between(1, failpointsMax); i > 0; i--)
+    nemesis.failpoint(member, nemesis.random.pick(failpointSites), nemesis.random.below(40));
 }
 
 const crashModes: readonly CrashMode[] = ['drop', 'drop', 'tear', 'keep', 'random'];
 
-function* comeBack(story: EtcdNemesis, member: number): Script {
-  yield* story.sleepBetween(1, 500);
-  if (story.members.includes(member)) story.restart(member);
+function* restartSoon(nemesis: EtcdNemesis, member: number): Script {
+  yield* nemesis.sleepBetween(1, 500);
+  if (nemesis.members.includes(member)) nemesis.restart(member);
 }
 
-/** Half of the time its power fails again while it recovers, or soon after. */
-function* powerLosses(story: EtcdNemesis, member: number): Script {
+/** Crashes the member. With probability 1/2, repeats that during or soon after its recovery. */
+function* powerLosses(nemesis: EtcdNemesis, member: number): Script {
   do {
-    if (!story.isUp(member)) return;
-    story.crash(member, story.random.pick(crashModes));
-    yield* comeBack(story, member);
-    yield* story.sleepBetween(20, 60);
-  } while (story.random.chance(1, 2));
+    if (!nemesis.isUp(member)) return;
+    nemesis.crash(member, nemesis.random.pick(crashModes));
+    yield* restartSoon(nemesis, member);
+    yield* nemesis.sleepBetween(20, 60);
+  } while (nemesis.random.chance(1, 2));
 }
 
-/** A follower learns that a change is committed, can't apply it before its disk goes on, and hears nobody who leads meanwhile. */
-function* waitingChange(story: EtcdNemesis, member: number): Script {
-  const [follower = member] = story.leader() === member ? story.some(1, story.followers()) : [member];
-  const before = story.commitIndex(story.leader());
-  if (!story.stallDisk(follower)) return;
-  yield* story.until(() => story.commitIndex(follower) > before, 500);
-  yield* story.sleepBetween(50, 200);
-  isolate(story, follower);
+/**
+ * Stalls a follower's disk so that it cannot apply a committed membership change, then isolates it until its
+ * election timeout fires.
+ */
+function* stallBeforeConfChange(nemesis: EtcdNemesis, member: number): Script {
+  const [follower = member] = nemesis.leader() === member ? nemesis.some(1, nemesis.followers()) : [member];
+  const before = nemesis.commitIndex(nemesis.leader());
+  if (!nemesis.stallDisk(follower)) return;
+  yield* nemesis.until(() => nemesis.commitIndex(follower) > before, 500);
+  yield* nemesis.sleepBetween(50, 200);
+  isolate(nemesis, follower);
   // Longer than any election timeout.
-  yield* story.sleepBetween(2100, 3000);
-  mend(story, follower);
-  story.releaseDisk(follower);
+  yield* nemesis.sleepBetween(2100, 3000);
+  reconnect(nemesis, follower);
+  nemesis.releaseDisk(follower);
 }
 
-/** Partitions it from the other members only. Other services still reach it, as clients do. */
-function isolate(story: EtcdNemesis, member: number): void {
-  story.partition([member], story.peers(member));
+/** Partitions the member from the other members only. Clients and other services still reach it. */
+function isolate(nemesis: EtcdNemesis, member: number): void {
+  nemesis.partition([member], nemesis.peers(member));
 }
 
-function mend(story: EtcdNemesis, member: number): void {
-  const others = story.peers(member);
-  story.release([member], others);
-  story.release(others, [member]);
+function reconnect(nemesis: EtcdNemesis, member: number): void {
+  const others = nemesis.peers(member);
+  nemesis.release([member], others);
+  nemesis.release(others, [member]);
 }
 
-/** It misses so much that it will need a snapshot; then the power of all fails, and those who come back first need it, too. */
-function* oneLagsBehind(story: EtcdNemesis, member: number): Script {
-  const [late] = story.some(1, story.peers(member));
+/**
+ * Isolates a member until it needs a snapshot, then crashes all members. The lagging member restarts first,
+ * so that it is needed for the first quorum.
+ */
+function* lagThenCrashAll(nemesis: EtcdNemesis, member: number): Script {
+  const [late] = nemesis.some(1, nemesis.peers(member));
   if (late === undefined) return;
-  const others = story.peers(late);
-  isolate(story, late);
-  yield* story.sleepBetween(1000, 4000);
-  const all = story.members.filter((each) => story.isUp(each));
-  for (const each of all) story.crash(each, story.random.pick(crashModes));
-  mend(story, late);
-  for (const each of [late, ...story.random.shuffle(others)]) {
-    if (all.includes(each)) story.restart(each);
-    yield* story.sleepBetween(0, all.indexOf(each) === all.length - 2 ? 3000 : 20);
+  const others = nemesis.peers(late);
+  isolate(nemesis, late);
+  yield* nemesis.sleepBetween(1000, 4000);
+  const all = nemesis.members.filter((each) => nemesis.isUp(each));
+  for (const each of all) nemesis.crash(each, nemesis.random.pick(crashModes));
+  reconnect(nemesis, late);
+  for (const each of [late, ...nemesis.random.shuffle(others)]) {
+    if (all.includes(each)) nemesis.restart(each);
+    yield* nemesis.sleepBetween(0, all.indexOf(each) === all.length - 2 ? 3000 : 20);
   }
 }
 
-/** It stands still until somebody else leads, and goes on as if nothing had happened; clients reach it before the others do. */
-function* standstill(story: EtcdNemesis, member: number): Script {
-  if (!story.isUp(member) || story.isPaused(member)) return;
-  story.pause(member);
-  isolate(story, member);
-  yield* story.until(() => ![0, member].includes(story.leader()), 4000);
-  yield* story.sleepBetween(0, 4000);
-  story.resume(member);
-  yield* story.sleepBetween(100, 2000);
-  mend(story, member);
+/**
+ * Pauses the leader until another is elected. After it resumes, clients reach it before the other members do.
+ */
+function* pauseLeader(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.isUp(member) || nemesis.isPaused(member)) return;
+  nemesis.pause(member);
+  isolate(nemesis, member);
+  yield* nemesis.until(() => ![0, member].includes(nemesis.leader()), 4000);
+  yield* nemesis.sleepBetween(0, 4000);
+  nemesis.resume(member);
+  yield* nemesis.sleepBetween(100, 2000);
+  reconnect(nemesis, member);
 }
 
-/** A leader is cut off with entries that nobody else has. When it is back, what the new one had sent comes again and again. */
-function* oldMessages(story: EtcdNemesis, member: number): Script {
-  isolate(story, member);
-  yield* story.sleepBetween(500, 3000);
-  mend(story, member);
+/**
+ * Isolates a leader so that it gets unreplicated entries. After healing, replays recent appends and responses
+ * repeatedly.
+ */
+function* replayOldMessages(nemesis: EtcdNemesis, member: number): Script {
+  isolate(nemesis, member);
+  yield* nemesis.sleepBetween(500, 3000);
+  reconnect(nemesis, member);
   for (let i = 0; i < 8; i++) {
-    yield* story.sleepBetween(1, i < 4 ? 4 : 1000);
+    yield* nemesis.sleepBetween(1, i < 4 ? 4 : 1000);
     for (const type of ['MsgApp', 'MsgAppResp', 'MsgHeartbeatResp'] as const)
-      story.repeat(story.members, story.members, type, story.random.between(1, 8));
+      nemesis.repeat(nemesis.members, nemesis.members, type, nemesis.random.between(1, 8));
   }
 }
 
-/** A leader is cut off with a log that is longer than the others' will be when it is back: no index tells any more whose entry it is. */
-function* longTail(story: EtcdNemesis, member: number): Script {
-  if (story.leader() !== member) return;
-  isolate(story, member);
-  const count = story.random.pick([10, 100, 400, 400]);
-  story.flood(member, count);
-  if (count <= 100) return yield* twoTails(story, member, count === 10);
-  const next = yield* story.untilLeader(4000, member);
-  if (next !== 0) story.flood(next, count / 2);
-  yield* story.sleepBetween(0, 1000);
-  mend(story, member);
-  if (story.random.chance(1, 2)) return;
-  yield* story.sleepBetween(1, 300);
-  yield* powerLosses(story, member);
+/**
+ * Isolates a leader and gives it a log tail longer than the new leader's, so that comparing indexes alone
+ * cannot detect the conflict.
+ */
+function* longTail(nemesis: EtcdNemesis, member: number): Script {
+  if (nemesis.leader() !== member) return;
+  isolate(nemesis, member);
+  const count = nemesis.random.pick([10, 100, 400, 400]);
+  nemesis.flood(member, count);
+  if (count <= 100) return yield* twoTails(nemesis, member, count === 10);
+  const next = yield* nemesis.untilLeader(4000, member);
+  if (next !== 0) nemesis.flood(next, count / 2);
+  yield* nemesis.sleepBetween(0, 1000);
+  reconnect(nemesis, member);
+  if (nemesis.random.chance(1, 2)) return;
+  yield* nemesis.sleepBetween(1, 300);
+  yield* powerLosses(nemesis, member);
 }
 
 /**
- * The next leader fails, too, and the first stands for election with its tail. `isAlone`: nobody has the second one's entries either, so the first may
- * win, and meets a log of a later term (Raft paper, figures 7 and 8); else it must be refused, though its log is the longer one.
+ * Crashes the next leader too, so that the old leader campaigns with its tail. With `isAlone`, the second
+ * leader's entries are not replicated either, so the old leader can win and then meets a log of a later term
+ * (Raft paper, figures 7 and 8). Otherwise it must lose, although its log is longer.
  */
-function* twoTails(story: EtcdNemesis, member: number, isAlone: boolean): Script {
-  const others = story.peers(member);
-  if (isAlone && others.length > 1) story.cutOneWay(others, others, ['MsgApp']);
-  const next = yield* story.untilLeader(4000, member);
+function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Script {
+  const others = nemesis.peers(member);
+  if (isAlone && others.length > 1) nemesis.partitionOneWay(others, others, ['MsgApp']);
+  const next = yield* nemesis.untilLeader(4000, member);
   if (next !== 0) {
-    story.flood(next, 20);
-    // It learns the new term from a heartbeat, and keeps its tail.
-    mend(story, member);
-    story.cutOneWay(others, [member], ['MsgApp']);
-    yield* story.sleepBetween(110, 200);
-    story.crash(next, 'keep');
+    nemesis.flood(next, 20);
+    // The old leader learns the new term from a heartbeat, but keeps its tail.
+    reconnect(nemesis, member);
+    nemesis.partitionOneWay(others, [member], ['MsgApp']);
+    yield* nemesis.sleepBetween(110, 200);
+    nemesis.crash(next, 'keep');
   }
-  story.release(story.members, story.members);
-  yield* story.sleepBetween(1000, 3000);
-  if (story.members.includes(next)) story.restart(next);
+  nemesis.release(nemesis.members, nemesis.members);
+  yield* nemesis.sleepBetween(1000, 3000);
+  if (nemesis.members.includes(next)) nemesis.restart(next);
 }
 
 /**
- * A follower's disk stands still while it gets entries that all have, and behind them some that only it has. The next leader replaces those before
- * they are written. That takes a quorum without the two.
+ * Stalls a follower's disk while it receives committed entries, followed by entries that no other follower
+ * has. The next leader replaces those before they are written. This needs a quorum without the follower and
+ * the old leader.
  */
-function* overtaken(story: EtcdNemesis, member: number): Script {
-  const [slow] = story.some(1, story.followers());
-  if (story.leader() !== member || slow === undefined) return;
-  // Then its disk comes to rest, and both kinds come in one append and are being written; else they wait behind a write.
-  if (story.random.chance(3, 4)) story.cutOneWay([member], [slow]);
-  yield* story.sleep(20);
-  if (!story.stallDisk(slow)) return story.release([member], [slow]);
-  story.flood(member, 3);
-  yield* story.sleep(20);
-  story.cutOneWay([member], story.peers(member, slow));
-  story.flood(member, 3);
-  yield* story.sleep(20);
-  story.release([member], [slow]);
-  yield* story.sleep(250);
-  isolate(story, member);
-  yield* story.untilLeader(4000, member);
-  yield* story.sleepBetween(20, 200);
-  story.releaseDisk(slow);
-  mend(story, member);
-}
-
-/** The leader hands over to somebody who hears nothing, and leads on. Meanwhile it drops all that is proposed, also by itself. */
-function* failedTransfers(story: EtcdNemesis): Script {
-  const [leader, [heir]] = [story.leader(), story.some(1, story.followers())];
-  if (heir === undefined || leader === 0) return;
-  isolate(story, heir);
-  for (let left = story.random.between(1, 3); left > 0; left--) {
-    story.ask('moveLeader', heir, leader);
-    yield* story.sleepBetween(1000, 1100);
-  }
-  mend(story, heir);
-}
-
-/** It runs on, and misses so much that a snapshot takes the place of all that it has in memory. */
-function* missesMuch(story: EtcdNemesis, member: number, ...also: readonly number[]): Script {
-  for (const each of [member, ...also]) isolate(story, each);
-  yield* story.sleepBetween(500, 3000);
-  const leader = yield* story.untilLeader(4000, member);
-  if (leader !== 0) story.flood(leader, 250);
-  yield* story.sleepBetween(200, 500);
-  for (const each of [member, ...also]) mend(story, each);
+function* replaceUnwrittenEntries(nemesis: EtcdNemesis, member: number): Script {
+  const [slow] = nemesis.some(1, nemesis.followers());
+  if (nemesis.leader() !== member || slow === undefined) return;
+  // With this partition the follower's disk goes idle, and both kinds of entries arrive in one append and are
+  // written together. Without it, they queue behind a write.
+  if (nemesis.random.chance(3, 4)) nemesis.partitionOneWay([member], [slow]);
+  yield* nemesis.sleep(20);
+  if (!nemesis.stallDisk(slow)) return nemesis.release([member], [slow]);
+  nemesis.flood(member, 3);
+  yield* nemesis.sleep(20);
+  nemesis.partitionOneWay([member], nemesis.peers(member, slow));
+  nemesis.flood(member, 3);
+  yield* nemesis.sleep(20);
+  nemesis.release([member], [slow]);
+  yield* nemesis.sleep(250);
+  isolate(nemesis, member);
+  yield* nemesis.untilLeader(4000, member);
+  yield* nemesis.sleepBetween(20, 200);
+  nemesis.releaseDisk(slow);
+  reconnect(nemesis, member);
 }
 
 /**
- * A sync of its backend takes seconds while its log goes on (etcd: --wal-dir on a disk of its own). Its next snapshot, compactions and commits pile up
- * behind that, and then its power fails, or the leader's snapshot takes the place of all. Where a quorum is left, another one needs it at the same time.
+ * Makes the leader transfer leadership to an isolated member. Until the transfer times out, the leader drops
+ * all proposals, including its own.
  */
-function* slowBackend(story: EtcdNemesis, member: number): Script {
-  const { syncMinNs, syncMeanNs } = story.disk(member).latency;
-  // A disk that the story has made slow is the story's.
+function* failedTransfers(nemesis: EtcdNemesis): Script {
+  const [leader, [transferee]] = [nemesis.leader(), nemesis.some(1, nemesis.followers())];
+  if (transferee === undefined || leader === 0) return;
+  isolate(nemesis, transferee);
+  for (let left = nemesis.random.between(1, 3); left > 0; left--) {
+    nemesis.sendAdmin('moveLeader', transferee, leader);
+    yield* nemesis.sleepBetween(1000, 1100);
+  }
+  reconnect(nemesis, transferee);
+}
+
+/** Isolates a running member for so many entries that a snapshot must replace its in-memory state. */
+function* forceSnapshot(nemesis: EtcdNemesis, member: number, ...also: readonly number[]): Script {
+  for (const each of [member, ...also]) isolate(nemesis, each);
+  yield* nemesis.sleepBetween(500, 3000);
+  const leader = yield* nemesis.untilLeader(4000, member);
+  if (leader !== 0) nemesis.flood(leader, 250);
+  yield* nemesis.sleepBetween(200, 500);
+  for (const each of [member, ...also]) reconnect(nemesis, each);
+}
+
+/**
+ * Makes a backend sync take seconds while the WAL stays fast (etcd: --wal-dir on a separate disk). Snapshots,
+ * compactions and commits queue behind that sync. Then the member loses power or receives the leader's
+ * snapshot. With five or more members, a second member needs a snapshot at the same time.
+ */
+function* slowBackend(nemesis: EtcdNemesis, member: number): Script {
+  const { syncMinNs, syncMeanNs } = nemesis.disk(member).latency;
+  // Leave the disk alone if the scenario's nemesis has slowed it.
   if (syncMinNs !== defaultDiskLatency.syncMinNs || syncMeanNs !== defaultDiskLatency.syncMeanNs) return;
-  story.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
-  const leader = story.leader();
-  if (leader !== 0) story.flood(leader, 250);
-  yield* story.sleep(300);
-  story.slowDisk(member, usualDisk);
-  const also = story.members.length < 5 ? [] : story.some(1, story.peers(member, leader));
-  if (story.random.chance(3, 4)) return yield* missesMuch(story, member, ...also);
-  yield* story.sleepBetween(0, 4000);
-  yield* powerLosses(story, member);
+  nemesis.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
+  const leader = nemesis.leader();
+  if (leader !== 0) nemesis.flood(leader, 250);
+  yield* nemesis.sleep(300);
+  nemesis.slowDisk(member, usualDisk);
+  const also = nemesis.members.length < 5 ? [] : nemesis.some(1, nemesis.peers(member, leader));
+  if (nemesis.random.chance(3, 4)) return yield* forceSnapshot(nemesis, member, ...also);
+  yield* nemesis.sleepBetween(0, 4000);
+  yield* powerLosses(nemesis, member);
 }
 
-/** Its disk stands still in the midst of its work, and goes on when it has heard of the next term. */
-function* newTerm(story: EtcdNemesis, member: number): Script {
-  const leader = story.leader();
-  const [heir] = story.some(1, story.peers(member, leader));
-  if (leader === 0 || heir === undefined || !story.stallDisk(member)) return;
-  story.ask('moveLeader', heir, leader);
-  yield* story.sleepBetween(20, 500);
-  story.releaseDisk(member);
+/** Stalls the member's disk in the middle of its work, and releases it after a new term has begun. */
+function* newTerm(nemesis: EtcdNemesis, member: number): Script {
+  const leader = nemesis.leader();
+  const [transferee] = nemesis.some(1, nemesis.peers(member, leader));
+  if (leader === 0 || transferee === undefined || !nemesis.stallDisk(member)) return;
+  nemesis.sendAdmin('moveLeader', transferee, leader);
+  yield* nemesis.sleepBetween(20, 500);
+  nemesis.releaseDisk(member);
 }
 
-/** It is asked to end in the midst of its work. */
-function* cleanStop(story: EtcdNemesis, member: number): Script {
-  if (!story.stop(member)) return;
-  yield* story.untilDown(member, 10_000);
-  yield* comeBack(story, member);
+/** Sends the member SIGTERM in the middle of its work. */
+function* cleanStop(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.stop(member)) return;
+  yield* nemesis.untilDown(member, 10_000);
+  yield* restartSoon(nemesis, member);
 }
 
-/** It does what it is asked, and for a while no client hears of that. What it has just said still arrives. */
-function* lostAnswers(story: EtcdNemesis, member: number): Script {
-  const clients = story.clientEndpoints;
+/**
+ * Drops the member's responses to clients for a while, although it still executes their requests. Responses
+ * that were just sent still arrive.
+ */
+function* dropResponses(nemesis: EtcdNemesis, member: number): Script {
+  const clients = nemesis.clientEndpoints;
   if (clients.length === 0) return;
-  yield* story.sleep(2);
-  story.cutOneWay([member], clients);
-  yield* story.sleepBetween(20, 500);
-  story.release([member], clients);
+  yield* nemesis.sleep(2);
+  nemesis.partitionOneWay([member], clients);
+  yield* nemesis.sleepBetween(20, 500);
+  nemesis.release([member], clients);
 }
 
-/** A follower misses its leader while nobody writes. So its log stays up to date, and only the others' loyalty keeps it from being elected. */
-function* idleDoubter(story: EtcdNemesis, member: number): Script {
-  const [clients, { members }, [doubter]] = [story.clientEndpoints, story, story.some(1, story.followers())];
-  if (story.leader() !== member || doubter === undefined || clients.length === 0) return;
-  story.cutOneWay(clients, members);
-  yield* story.sleep(50);
-  story.cutOneWay([member], [doubter]);
+/**
+ * Partitions a follower from its leader while no client writes. Its log stays up to date, so only leader
+ * stickiness prevents its election.
+ */
+function* partitionIdleFollower(nemesis: EtcdNemesis, member: number): Script {
+  const [clients, { members }, [follower]] = [nemesis.clientEndpoints, nemesis, nemesis.some(1, nemesis.followers())];
+  if (nemesis.leader() !== member || follower === undefined || clients.length === 0) return;
+  nemesis.partitionOneWay(clients, members);
+  yield* nemesis.sleep(50);
+  nemesis.partitionOneWay([member], [follower]);
   // Longer than any election timeout.
-  yield* story.sleep(2100);
-  story.release([member], [doubter]);
-  story.release(clients, members);
+  yield* nemesis.sleep(2100);
+  nemesis.release([member], [follower]);
+  nemesis.release(clients, members);
 }
 
-/** Its watchers go on elsewhere, from the midst of what they were being told. */
-function* brokenStreams(story: EtcdNemesis, member: number): Script {
-  if (!story.isUp(member)) return;
-  story.crash(member, 'keep', true);
-  yield* comeBack(story, member);
+/**
+ * Crashes the member and closes its streams, so that watches resume elsewhere in the middle of a response.
+ */
+function* brokenStreams(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.isUp(member)) return;
+  nemesis.crash(member, 'keep', true);
+  yield* restartSoon(nemesis, member);
 }
 
-/** What it has just sent is lost, and it is back before anybody misses it. */
-function* shortBreak(story: EtcdNemesis, member: number): Script {
-  isolate(story, member);
-  yield* story.sleepBetween(5, 100);
-  mend(story, member);
+/** Isolates the member briefly: what it just sent is lost, but no timeout fires. */
+function* briefPartition(nemesis: EtcdNemesis, member: number): Script {
+  isolate(nemesis, member);
+  yield* nemesis.sleepBetween(5, 100);
+  reconnect(nemesis, member);
 }

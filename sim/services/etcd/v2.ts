@@ -1,14 +1,14 @@
 /**
- * Programs that run beside a member and use etcd's v2 API there, without a network between: their operations and their watches. What they asked
- * and heard are notes of the run, by which they are judged.
+ * Workloads for etcd's v2 API. They run on a member's machine, with no network in between. Their operations
+ * and watches are recorded as client notes, which the v2 checkers read.
  */
 import { type ByteString, fromText, toText } from '../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
-import type { V2Answer } from '../../../core/server/ports.ts';
+import type { V2Result } from '../../../core/server/ports.ts';
 import { eventIndex, type NodeView, type V2Event, withoutPrefix } from '../../../core/store/v2/event.ts';
 import {
   makeV2Request,
-  type ReadV2,
+  type V2ReadResult,
   type V2Request as StoreRequest,
 } from '../../../core/store/v2/request.ts';
 import { keysNamespace } from '../../../core/store/v2/store.ts';
@@ -24,57 +24,63 @@ import type {
 import { type Script, until } from '../../world/script.ts';
 import { epochNs } from '../../world/time.ts';
 
-/** Note topics: an operation that was asked for, and what was told of it. One that was never told of may have happened. */
-const v2Topics = { asked: 'v2-asked', told: 'v2-told' } as const;
+/**
+ * The note topics for an operation's invocation and its result. An operation without a result may have taken
+ * effect.
+ */
+const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
 
-/** The run, as far as it concerns these programs: its time, and where clients' notes are kept. */
-interface Notebook {
+/** What the v2 workloads need from the run: the time, the timeout and the clients' notes. */
+interface V2Host {
   readonly scheduler: { readonly nowNs: number };
   knob(name: 'clientTimeoutMs'): number;
-  readonly shared: { noteOf(client: number, topic: string, data: unknown): void };
+  readonly shared: { addClientNote(client: number, topic: string, data: unknown): void };
 }
 
-/** Takes a request to the member's process. False: it does not run, or not yet, or the run has no such member. */
+/**
+ * Delivers a request to a member's process. Returns false if the member does not exist or does not accept
+ * requests now.
+ */
 type V2Sender = (member: number, call: number, request: StoreRequest) => boolean;
 
 export class V2Calls {
-  /** Set when there are processes. */
+  /** Set by the cluster once its processes exist. */
   sender: V2Sender = () => false;
-  private readonly world: Notebook;
-  private readonly answers = new Map<number, { readonly answer: V2Answer; readonly ns: number }>();
+  private readonly world: V2Host;
+  private readonly responses = new Map<number, { readonly response: V2Result; readonly ns: number }>();
   private last = 0;
   private sequence = 0;
 
-  constructor(world: Notebook) {
+  constructor(world: V2Host) {
     this.world = world;
   }
 
-  answered(call: number, answer: V2Answer): void {
-    this.answers.set(call, { answer, ns: this.world.scheduler.nowNs });
+  onResponse(call: number, response: V2Result): void {
+    this.responses.set(call, { response, ns: this.world.scheduler.nowNs });
   }
 
-  /** One operation at this member, as a client's script asks for it. */
+  /** Runs one v2 operation on a member for a client's script. */
   *call(client: number, member: number, input: V2Request): Script<V2Operation['outcome']> {
     const { world } = this;
     const callNs = world.scheduler.nowNs;
     const id = ++this.last;
-    world.shared.noteOf(client, v2Topics.asked, { id, input, callNs, callSequence: ++this.sequence });
+    world.shared.addClientNote(client, v2Topics.requested, { id, input, callNs, callSequence: ++this.sequence });
     if (!this.sender(member, id, storeRequest(input, callNs)))
-      return this.tell(client, id, { status: 'fail' });
-    yield* until(() => this.answers.has(id), world.knob('clientTimeoutMs'));
-    const found = this.answers.get(id);
-    if (found === undefined || (found.answer.kind !== 'event' && found.answer.kind !== 'error'))
+      return this.record(client, id, { status: 'fail' });
+    yield* until(() => this.responses.has(id), world.knob('clientTimeoutMs'));
+    const found = this.responses.get(id);
+    if (found === undefined || (found.response.kind !== 'event' && found.response.kind !== 'error'))
       return { status: 'unknown' };
-    return this.tell(client, id, { status: 'ok', output: responseOf(found.answer) }, found.ns);
+    return this.record(client, id, { status: 'ok', output: responseOf(found.response) }, found.ns);
   }
 
-  private tell(
+  private record(
     client: number,
     id: number,
     outcome: V2Operation['outcome'],
     returnNs = this.world.scheduler.nowNs,
   ): V2Operation['outcome'] {
-    this.world.shared.noteOf(client, v2Topics.told, {
+    this.world.shared.addClientNote(client, v2Topics.responded, {
       id,
       outcome,
       returnNs,
@@ -84,8 +90,8 @@ export class V2Calls {
   }
 }
 
-function storeRequest({ kind, key, ...asked }: V2Request, callNs: number): StoreRequest {
-  const { value, ttl, dir = false, recursive = false, prevValue = '', prevIndex = 0 } = asked;
+function storeRequest({ kind, key, ...requested }: V2Request, callNs: number): StoreRequest {
+  const { value, ttl, dir = false, recursive = false, prevValue = '', prevIndex = 0 } = requested;
   const path = (keysNamespace + fromText(key)) as ByteString;
   const expiration = ttl === undefined ? 0n : epochNs + BigInt(callNs + ttl * nsPerSecond);
   const fields = { path, dir, recursive, val: fromText(value ?? ''), expiration };
@@ -110,13 +116,13 @@ function storeRequest({ kind, key, ...asked }: V2Request, callNs: number): Store
     case 'delete':
       return makeV2Request({ ...fields, method: fromText('DELETE') });
     default:
-      throw new RangeError(`no client asks for ${kind} here`);
+      throw new RangeError(`unsupported v2 operation: ${kind}`);
   }
 }
 
-function responseOf(answer: Extract<V2Answer, { readonly kind: 'event' | 'error' }>): V2Response {
-  if (answer.kind === 'error') return { error: answer.error.code };
-  const { action, node, prevNode } = withoutPrefix(answer.event, keysNamespace);
+function responseOf(response: Extract<V2Result, { readonly kind: 'event' | 'error' }>): V2Response {
+  if (response.kind === 'error') return { error: response.error.code };
+  const { action, node, prevNode } = withoutPrefix(response.event, keysNamespace);
   return {
     error: null,
     node: viewOf(node, action === 'get'),
@@ -124,7 +130,7 @@ function responseOf(answer: Extract<V2Answer, { readonly kind: 'event' | 'error'
   };
 }
 
-/** `listed`: with what a directory holds. */
+/** `listed` is whether to include a directory's children. */
 function viewOf(node: NodeView, listed: boolean): V2NodeView {
   const { dir, createdIndex, modifiedIndex } = node;
   return {
@@ -137,65 +143,71 @@ function viewOf(node: NodeView, listed: boolean): V2NodeView {
   };
 }
 
-/** What a program asks for: a GET with wait=true. */
+/** A v2 watch request: a GET with wait=true. */
 export interface V2WatchRequest {
-  /** Absolute, as `/dir/name`. */
+  /** An absolute path, such as `/dir/name`. */
   readonly key: string;
   readonly recursive?: boolean;
   readonly stream?: boolean;
-  /** Absent or 0: from the next change on. */
+  /** The index to start at. Absent or 0 means the next change. */
   readonly waitIndex?: number;
 }
 
-/** What the member tells at once. */
+/** The member's immediate response to a watch request. */
 export type V2WatchStart =
   | { readonly status: 'ok'; readonly watch: OpenV2Watch }
-  /** `error`: etcd's code, such as 401; `etcdIndex`: the store's (X-Etcd-Index). */
+  /** `error` is etcd's error code, such as 401. `etcdIndex` is the store's index (X-Etcd-Index). */
   | { readonly status: 'refused'; readonly error: number; readonly etcdIndex: number }
-  /** The member does not serve now. */
+  /** The member does not accept requests now. */
   | { readonly status: 'fail' };
 
-/** An answer that is still being read. */
+/** An open v2 watch. */
 export interface OpenV2Watch {
-  /** As it is noted. */
+  /** The watch's id in the notes. */
   readonly id: number;
   /** The store's index when the watch began (X-Etcd-Index). */
   readonly etcdIndex: number;
-  /** The answer has ended and is read to its end. */
+  /** Whether the watch has ended and all its events have been read. */
   readonly isOver: boolean;
-  /** It ended because its events were not fetched in time. */
+  /** Whether the watch ended because its events were not read in time. */
   readonly isOverflown: boolean;
-  /** The next event; null: none came in this time, or none will come any more. */
+  /** Waits for the next event. Returns null on timeout, or if the watch has ended. */
   next(timeoutMs: number): Script<V2WatchEvent | null>;
-  /** Hangs up. */
+  /** Closes the watch. */
   end(): void;
 }
 
-/** Note topics, in the order of a watch's life: `skipped` is the world's, for no client is told that a snapshot jumped over changes. */
+/**
+ * The note topics of a watch. The simulator records `skipped`, because a client cannot tell that a snapshot
+ * skipped some changes.
+ */
 export const v2WatchTopics = {
-  asked: 'v2-watch-asked',
-  heard: 'v2-watch-heard',
+  requested: 'v2-watch-request',
+  received: 'v2-watch-event',
   skipped: 'v2-watch-skipped',
   ended: 'v2-watch-ended',
 } as const;
 
-export type V2WatchAsked = Omit<V2Watch, 'client' | 'events' | 'returnNs'>;
+export type V2WatchRequested = Omit<V2Watch, 'client' | 'events' | 'returnNs'>;
 
-/** Begins a watch at the member's process. Null: it does not run, or not yet, or the run has no such member. */
-type V2WatchOpener = (member: number, request: StoreRequest) => ReadV2 | null;
+/**
+ * Starts a watch in a member's process. Returns null if the member does not exist or does not accept requests
+ * now.
+ */
+type V2WatchOpener = (member: number, request: StoreRequest) => V2ReadResult | null;
 
 export class V2Watches {
-  /** Set when there are processes. */
+  /** Set by the cluster once its processes exist. */
   opener: V2WatchOpener = () => null;
-  private readonly world: Notebook;
+  private readonly world: V2Host;
   private readonly open = new Set<Listener>();
   private last = 0;
 
-  constructor(world: Notebook) {
+  constructor(world: V2Host) {
     this.world = world;
   }
 
-  /** One watch at this member, as a client's script asks for it. */
+  /** Starts a v2 watch on a member for a client's script. */
   begin(client: number, member: number, request: V2WatchRequest): V2WatchStart {
     const { key, recursive = false, stream = false, waitIndex = 0 } = request;
     const path = (keysNamespace + fromText(key)) as ByteString;
@@ -205,54 +217,57 @@ export class V2Watches {
       makeV2Request({ method, path, wait: true, recursive, stream, since: BigInt(waitIndex) }),
     );
     if (found === null || found.kind === 'event') return { status: 'fail' };
-    const asked = { id: ++this.last, key, recursive, stream, waitIndex, callNs: this.world.scheduler.nowNs };
+    const requested = { id: ++this.last, key, recursive, stream, waitIndex, callNs: this.world.scheduler.nowNs };
     if (found.kind === 'error') {
       const { code, index } = found.error;
-      this.note(client, 'asked', { ...asked, etcdIndex: index, refused: code });
-      this.note(client, 'ended', { id: asked.id, returnNs: asked.callNs });
+      this.note(client, 'requested', { ...requested, etcdIndex: index, refused: code });
+      this.note(client, 'ended', { id: requested.id, returnNs: requested.callNs });
       return { status: 'refused', error: code, etcdIndex: index };
     }
     const { watcher } = found;
-    this.note(client, 'asked', { ...asked, etcdIndex: watcher.startIndex, refused: null });
-    const watch = new Listener(this.world, member, asked.id, watcher, (topic, data) => {
-      this.note(client, topic, { id: asked.id, ...data });
+    this.note(client, 'requested', { ...requested, etcdIndex: watcher.startIndex, refused: null });
+    const watch = new Listener(this.world, member, requested.id, watcher, (topic, data) => {
+      this.note(client, topic, { id: requested.id, ...data });
       if (topic === 'ended') this.open.delete(watch);
     });
     this.open.add(watch);
     return { status: 'ok', watch };
   }
 
-  /** The process is gone, and with it what its watchers had not fetched. */
+  /** Ends the watches of a member whose process has ended. Their unread events are lost. */
   memberDown(member: number): void {
     for (const watch of this.open) if (watch.member === member) watch.end();
   }
 
-  /** A snapshot has replaced the member's store. Its watchers stay and hear nothing of what it jumped over, as etcd's. */
+  /**
+   * Called when a snapshot replaces the member's store. As in etcd, its watchers stay open and miss the
+   * skipped changes.
+   */
   storeReplaced(member: number, index: number): void {
     for (const watch of this.open) if (watch.member === member) watch.skip(index);
   }
 
   private note(client: number, topic: keyof typeof v2WatchTopics, data: object): void {
-    this.world.shared.noteOf(client, v2WatchTopics[topic], data);
+    this.world.shared.addClientNote(client, v2WatchTopics[topic], data);
   }
 }
 
-type Tell = (topic: keyof typeof v2WatchTopics, data: object) => void;
+type RecordNote = (topic: keyof typeof v2WatchTopics, data: object) => void;
 
 class Listener implements OpenV2Watch {
   readonly id: number;
   readonly member: number;
-  private readonly world: Notebook;
+  private readonly world: V2Host;
   private readonly watcher: V2Watcher;
-  private readonly tell: Tell;
+  private readonly record: RecordNote;
   private ended = false;
 
-  constructor(world: Notebook, member: number, id: number, watcher: V2Watcher, tell: Tell) {
+  constructor(world: V2Host, member: number, id: number, watcher: V2Watcher, record: RecordNote) {
     this.world = world;
     this.id = id;
     this.member = member;
     this.watcher = watcher;
-    this.tell = tell;
+    this.record = record;
   }
 
   get etcdIndex(): number {
@@ -275,8 +290,8 @@ class Listener implements OpenV2Watch {
       return found !== null || watcher.isClosed;
     }, timeoutMs);
     const event = found === null ? null : eventOf(found, this.world.scheduler.nowNs);
-    if (event !== null) this.tell('heard', { event });
-    // What was to come is told: one event, or all up to where too many waited.
+    if (event !== null) this.record('received', { event });
+    // The watch is complete: it has delivered its single event, or all events up to an overflow.
     if (watcher.isClosed && (event === null || !watcher.stream)) this.end();
     return event;
   }
@@ -285,19 +300,19 @@ class Listener implements OpenV2Watch {
     if (this.ended) return;
     this.ended = true;
     this.watcher.remove();
-    this.tell('ended', { returnNs: this.world.scheduler.nowNs });
+    this.record('ended', { returnNs: this.world.scheduler.nowNs });
   }
 
   skip(index: number): void {
-    this.tell('skipped', { index });
+    this.record('skipped', { index });
   }
 }
 
-function eventOf(told: V2Event, atNs: number): V2WatchEvent {
-  const { action, node, prevNode } = withoutPrefix(told, keysNamespace);
+function eventOf(event: V2Event, atNs: number): V2WatchEvent {
+  const { action, node, prevNode } = withoutPrefix(event, keysNamespace);
   return {
-    index: eventIndex(told),
-    // Watchers hear of changes only.
+    index: eventIndex(event),
+    // Watch events are never reads.
     action: action as Exclude<typeof action, 'get'>,
     node: { ...viewOf(node, false), key: toText(node.key) },
     prevNode: prevNode === null ? null : viewOf(prevNode, false),

@@ -1,6 +1,7 @@
 /**
- * What everything in a run of a cluster shares: time, links, randomness, the trace, and what is known of the cluster as a whole. Endpoints are
- * numbered: members from 1, then machines that may join, then the clients. `Ev` is the list of all that can happen next.
+ * The state that all parts of a simulated cluster share: time, links, randomness, the trace and cluster-wide
+ * facts. Endpoints are numbered from 1: first the members, then the spares, then the clients. `Ev` lists the
+ * kinds of scheduler events.
  */
 import type { ClientResponse } from '../../../core/api/rpcs.ts';
 import { fromText, toBytes } from '../../../core/base/bytes.ts';
@@ -20,44 +21,46 @@ import { V2Calls, V2Watches } from './v2.ts';
 export interface WorldOptions {
   readonly members: number;
   readonly clients: number;
-  /** Machines, numbered after the members, that run nothing until they are added. */
+  /**
+   * The number of spare machines. They are numbered after the members and run nothing until they are added.
+   */
   readonly spares?: number;
   /** See `EtcdOptions`. */
   readonly sparesTakeOver?: boolean;
   readonly bugs: BugSwitches;
   readonly member?: MemberSettings;
   readonly knobs?: Knobs;
-  /** Directories that the first members start on, instead of starting as new. */
+  /** Data directories that the initial members start from, instead of empty disks. */
   readonly imported?: readonly ImportedDirectory[];
 }
 
-/** What a member has just done, or what was done to it. */
-export type Moment =
+/** An event on a member that can start a triggered fault. */
+export type Trigger =
   | 'vote'
-  /** In a term that it knew before. */
+  /** The member voted in a term that it already knew. */
   | 'lateVote'
   | 'lead'
-  /** It has read its disk. */
+  /** The member has read its disk. */
   | 'start'
-  /** A sync of its log has begun. */
+  /** A sync of the member's log has begun. */
   | 'sync'
-  /** A commit of its backend begins. */
+  /** A backend commit is about to begin. */
   | 'commit'
-  /** A change of the members is in its log. */
+  /** The member has appended a membership change. */
   | 'change'
   | 'snapshotSaved'
   | 'snapshotSent'
-  /** A snapshot has come to it, and is not on its disk yet. */
-  | 'snapshotCame'
+  /** The member has received a snapshot that is not yet durable. */
+  | 'snapshotReceived'
   | 'snapshotInstalled'
   | 'alarm'
-  /** It has told a client of its new lease. */
+  /** The member has responded to a lease grant. */
   | 'lease'
-  /** It has sent a watcher a part of an answer. */
+  /** The member has sent a fragment of a watch response. */
   | 'fragment'
-  /** It has taken a watch that has to catch up. */
+  /** The member has accepted a watch that must catch up. */
   | 'watchFromPast'
-  /** It ended at a failpoint. */
+  /** The member crashed at a failpoint. */
   | 'failpoint';
 
 /** A quarter of all runs send every message through its wire encoding. */
@@ -76,20 +79,23 @@ export class World {
   readonly facts = new FactCounter();
   readonly invariants: Invariants;
   readonly roster: Roster;
-  readonly admin = new AdminAnswers();
+  readonly admin = new AdminResults();
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
   readonly wireMode: boolean;
-  /** How often each kind of moment has come on any member. */
-  readonly momentCounts = new Map<string, number>();
-  /** What has come since then has met no trouble, by the last look at duties. A start or a new member does not wait for that. */
-  calmFromNs = Infinity;
-  /** When an alarm last came or went on any member. */
-  alarmsMovedNs = 0;
-  /** Told of what members do that makes them vulnerable. */
-  onMoment: (moment: Moment, member: number) => void = () => undefined;
-  /** A request is in a log that may be no client's. */
-  onUnasked: (member: number, request: EtcdRequest) => void = () => undefined;
+  /** How often each kind of crash point has occurred on any member (see observation.ts). */
+  readonly crashPointCounts = new Map<string, number>();
+  /**
+   * Requests that arrived since this time have not been affected by any fault, as of the last liveness poll.
+   * A start or a membership change resets it at once.
+   */
+  stableSinceNs = Infinity;
+  /** When an alarm was last raised or cleared on any member. */
+  alarmsChangedNs = 0;
+  /** Called when a member does something that can start a triggered fault. */
+  onTrigger: (trigger: Trigger, member: number) => void = () => undefined;
+  /** Called when a log contains a request that a member may have proposed on its own. */
+  onInternalRequest: (member: number, request: EtcdRequest) => void = () => undefined;
 
   constructor(shared: SharedWorld, options: WorldOptions) {
     const { members, spares = 0 } = options;
@@ -106,12 +112,12 @@ export class World {
     this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member));
   }
 
-  /** Where a knob stands. */
+  /** Returns a knob's value in this run. */
   knob(name: KnobName): number {
     return knobOf(this.options.knobs ?? {}, name);
   }
 
-  /** The machine that has a member's address when the member is down; 0: none. */
+  /** Returns the spare that takes over a member's address while the member is down, or 0. */
   standInOf(member: number): number {
     const { members, sparesTakeOver = false } = this.options;
     const machine = members + member;
@@ -119,44 +125,47 @@ export class World {
   }
 }
 
-/** What the scheduler's events mean: those of every world, and the cluster's own. The comments say what target, a, b and payload hold. */
+/**
+ * The kinds of scheduler events: those of every world, plus the cluster's own. Each comment describes the
+ * event's `target`, `a`, `b` and `payload`.
+ */
 export const Ev = {
   ...WorldEvent,
-  /** target member, a trace index of the send, b sender, payload the message (or its bytes in wire mode) */
+  /** target: member, a: send event, b: sender, payload: the message (its bytes in wire mode) */
   message: ownEvents,
-  /** as `message`, a second copy */
+  /** A duplicate, with the same fields as `message`. */
   messageCopy: ownEvents + 1,
-  /** target member, a trace index of the send, payload RequestEnvelope */
+  /** target: member, a: send event, payload: RequestEnvelope */
   request: ownEvents + 2,
-  /** target client endpoint, a trace index of the send, b member, payload ResponseEnvelope */
+  /** target: client endpoint, a: send event, b: member, payload: ResponseEnvelope */
   response: ownEvents + 3,
-  /** target client endpoint, a token, b which of its processes */
+  /** target: client endpoint, a: timer token, b: the generation of its process */
   clientTimer: ownEvents + 4,
-  /** target client endpoint, a number of the script's wait that is due */
+  /** target: client endpoint, a: the number of the script's wait that is due */
   clientWake: ownEvents + 5,
-  /** target member, a trace index of the send, b sender, payload SnapshotEnvelope */
+  /** target: member, a: send event, b: sender, payload: SnapshotEnvelope */
   snapshot: ownEvents + 6,
-  /** target the sender, a receiver, b the sender's incarnation, payload whether it arrived */
+  /** target: sender, a: receiver, b: the sender's incarnation, payload: whether the snapshot arrived */
   snapshotSent: ownEvents + 7,
-  /** target member, a trace index of the send, b asker, payload PeerCallEnvelope */
-  peerCall: ownEvents + 8,
-  /** target the asker, a trace index of the send, b the asker's incarnation, payload PeerAnswerEnvelope */
-  peerAnswer: ownEvents + 9,
-  /** target member or client, payload StreamEnvelope */
+  /** target: member, a: send event, b: caller, payload: PeerCallEnvelope */
+  peerRequest: ownEvents + 8,
+  /** target: caller, a: send event, b: the caller's incarnation, payload: PeerResponseEnvelope */
+  peerResponse: ownEvents + 9,
+  /** target: member or client, payload: StreamEnvelope */
   stream: ownEvents + 10,
-  /** target client endpoint, a number of its reading pace: it reads the next answer of its streams */
+  /** A slow client reads its next frame. target: client endpoint, a: the version of its read interval */
   clientTake: ownEvents + 11,
-  /** target the receiver, a trace index of the send, b sender, payload DamagedFrame */
+  /** target: receiver, a: send event, b: sender, payload: DamagedFrame */
   corrupted: ownEvents + 12,
 } as const;
 
-/** Who is in the cluster, as of the newest conf change that any member has applied. */
+/** The cluster's membership, as of the newest change that any member has applied. */
 class Roster {
   voters: readonly number[];
   learners: readonly number[] = [];
-  /** Both, ascending. */
+  /** The voters and learners, ascending. */
   members: readonly number[];
-  /** Told of the voters after each change. */
+  /** Called with the voters after each change. */
   onChange: (voters: readonly number[]) => void = () => undefined;
   private readonly first: number;
   private index = 0;
@@ -167,9 +176,9 @@ class Roster {
     this.members = voters;
   }
 
-  /** A member knows these members after the entry at `index`. */
+  /** Called with a member's list of members after the entry at `index`. */
   learn(members: readonly { readonly id: number; readonly isLearner: boolean }[], index: number): void {
-    // At the first start the first members are added one by one.
+    // Ignore the bootstrap entries, which add the initial members one by one.
     if (index <= this.index || members.length === 0 || index <= this.first) return;
     this.index = index;
     const among = (learners: boolean): number[] =>
@@ -181,7 +190,7 @@ class Roster {
   }
 }
 
-/** Counts what happens, for goals and the summary. */
+/** Counts events for coverage goals and the run summary. */
 class FactCounter {
   crashes = 0;
   droppedSectors = 0;
@@ -203,21 +212,21 @@ class FactCounter {
   hostileDone = 0;
   hostileRefused = 0;
   readonly operations = { ok: 0, fail: 0, unknown: 0 };
-  /** Who stood for election in each term. */
+  /** The candidates of each term. */
   private readonly candidates = new Map<number, Set<number>>();
   private readonly leaders = new Set<number>();
 
-  /** Something did not arrive, for this reason. */
+  /** Counts a dropped message by its reason. */
   dropped(reason: DropReason): void {
     if (reason === 'queueFull') this.queueFullDrops++;
     else if (reason === 'corrupt') this.corruptFrames++;
     else if (reason === 'reset') this.resetDrops++;
   }
 
-  stoodForElection(member: number, term: number): void {
-    let standing = this.candidates.get(term);
-    if (standing === undefined) this.candidates.set(term, (standing = new Set()));
-    standing.add(member);
+  becameCandidate(member: number, term: number): void {
+    let candidates = this.candidates.get(term);
+    if (candidates === undefined) this.candidates.set(term, (candidates = new Set()));
+    candidates.add(member);
   }
 
   becameLeader(term: number): void {
@@ -231,8 +240,8 @@ class FactCounter {
   facts(): RunFacts {
     let contestedTerms = 0;
     let leaderlessTerms = 0;
-    for (const [term, standing] of this.candidates) {
-      if (standing.size > 1) contestedTerms++;
+    for (const [term, candidates] of this.candidates) {
+      if (candidates.size > 1) contestedTerms++;
       if (!this.leaders.has(term)) leaderlessTerms++;
     }
     return {
@@ -262,44 +271,44 @@ class FactCounter {
   }
 }
 
-/** The endpoint of whoever asks: the world itself. */
+/** The endpoint number of requests from the simulator itself. */
 export const adminEndpoint = 0;
 
-/** What was asked, by number, and what came back: `ok` or the error's text. */
-export class AdminAnswers {
-  private readonly answers = new Map<number, string>();
+/** The results of the simulator's own requests by call number: `ok` or the error's text. */
+export class AdminResults {
+  private readonly results = new Map<number, string>();
   private count = 0;
 
   get next(): number {
     return this.count + 1;
   }
 
-  ask(): number {
+  allocate(): number {
     return ++this.count;
   }
 
-  answered(call: number, response: ClientResponse): string {
+  onResponse(call: number, response: ClientResponse): string {
     const text = response.kind === 'error' ? response.message : 'ok';
-    this.answers.set(call, text);
+    this.results.set(call, text);
     return text;
   }
 
-  /** Null as long as there is none; there may never be one. */
-  answer(call: number): string | null {
-    return this.answers.get(call) ?? null;
+  /** Returns null while there is no response. One may never arrive. */
+  resultOf(call: number): string | null {
+    return this.results.get(call) ?? null;
   }
 }
 
-// --- directories of members that lived elsewhere, on which a run goes on
+// --- imported data directories
 
-/** A member's directory of another program, to be put on a disk before the member starts. */
+/** A data directory from outside the simulator, which is loaded onto a disk before its member starts. */
 export interface ImportedDirectory extends DiskImage {
-  /** The ids that its log names, all 64 bits. */
+  /** The 64-bit member and cluster ids in its WAL. */
   readonly node: bigint;
   readonly cluster: bigint;
 }
 
-/** Everything that a run on the directory depends on, in one row: its ids, and a sum over all names and bytes. */
+/** Identifies a directory for the run's options: its ids, and a checksum of all names and contents. */
 export function recordOf({ node, cluster, directories, files }: ImportedDirectory): ImportedRecord {
   let crc = 0;
   let bytes = 0;
@@ -319,8 +328,9 @@ export function recordOf({ node, cluster, directories, files }: ImportedDirector
 }
 
 /**
- * What the clients' keys begin with in a run on these directories. What the keys of another's hold is not in the clients' history, so
- * they keep to keys that nobody can have written before: a directory that holds them has another sum.
+ * Returns the prefix of the clients' keys in a run on imported directories. The imported data is not in the
+ * history, so clients must use fresh keys. The prefix contains the directories' checksums, so they cannot
+ * already hold it.
  */
 export function clientPrefix(records: readonly ImportedRecord[]): string {
   return `detcd/${records.map((record) => record.crc32c).join('-')}/`;

@@ -1,8 +1,10 @@
 /**
- * The simulated Redis (scenarios/models/redis.ts) for Node programs: its replication, append-only file and sentinels behind Redis's own protocol
- * (RESP2 and 3). That server knows only how to set a key. So a key holds JSON here, `[type, value, expiry]`, and each command that changes one sets all of it.
+ * Serves the Redis model (scenarios/models/redis.ts) to Node programs over RESP2 and RESP3. The model
+ * provides replication, the append-only file and sentinels, but its only write is setting a key. So each key
+ * holds the JSON `[type, value, expiry]`, and every write replaces the whole value.
  *
- * Strings, counters, expiry, hashes, lists, sets, transactions and channels are there. Any other command, scripts among them, makes the run red.
+ * Supported are strings, counters, expiry, hashes, lists, sets, transactions and pub/sub. Any other command,
+ * including Lua scripts, fails the run.
  */
 import net from 'node:net';
 import { createInterface } from 'node:readline';
@@ -15,18 +17,18 @@ import { createProxy } from '../../runtimes/node/protocol.ts';
 import { msg } from '../../base/message.ts';
 import { addressOf } from '../../world/dns.ts';
 import { redis, type RedisProgram } from '../../../scenarios/models/redis_sentinel.ts';
-import { quick } from '../../../scenarios/models/redis_stories.ts';
+import { fastFailover } from '../../../scenarios/models/redis_scenarios.ts';
 import type { RedisCalls } from './service.ts';
 
 const ports = { clients: 6379, peers: 16_379, sentinel: 26_379 };
-/** A link between two servers that says nothing for so long is made anew. */
+/** A connection between two servers is reopened after this much silence. */
 const silenceMs = 2000;
 
 interface Node {
   readonly process: NodeProcess;
   readonly program: RedisProgram;
   readonly connections: Set<Connection>;
-  /** Of all servers, in the order of their numbers. */
+  /** The addresses of all servers, ordered by server number. */
   readonly addresses: readonly string[];
 }
 
@@ -45,7 +47,7 @@ export function startRedis(process: NodeProcess): void {
   const number = addresses.indexOf(addressOf(process.spec.machine)) + 1;
   const connections = new Set<Connection>();
   const log = (text: string): void => process.system.send.log('info', text);
-  const program = redis(quick)({
+  const program = redis(fastFailover)({
     number,
     members: addresses.map((_, at) => at + 1),
     random: process.random,
@@ -70,14 +72,14 @@ export function startRedis(process: NodeProcess): void {
     log,
     show({ role, leader }) {
       log(role === 'leader' ? 'is the primary' : `is a replica of redis-${leader}`);
-      // As Sentinel has it done, so that they ask anew who is primary.
+      // Disconnect clients, as Sentinel does, so that they look up the primary again.
       for (const { socket } of connections) if (socket.localPort === ports.clients) socket.destroy();
     },
   });
   const node = { process, program, connections, addresses };
   for (const port of [ports.clients, ports.sentinel])
     net.createServer((socket) => connections.add(new Connection(node, socket))).listen(port);
-  const hear = (socket: net.Socket): void => {
+  const acceptPeer = (socket: net.Socket): void => {
     const from = addresses.indexOf(socket.remoteAddress ?? '') + 1;
     const lines = createInterface({ input: socket.on('error', () => undefined) }).on(
       'error',
@@ -94,7 +96,7 @@ export function startRedis(process: NodeProcess): void {
       silenceMs / 2,
     );
   };
-  net.createServer(hear).listen(ports.peers);
+  net.createServer(acceptPeer).listen(ports.peers);
 }
 
 function sender(addresses: readonly string[]): Machine['send'] {
@@ -112,42 +114,42 @@ function sender(addresses: readonly string[]): Machine['send'] {
   };
 }
 
-// --- the protocol; texts have a byte in each character
+// --- the protocol (strings hold one byte per character)
 
-class Refusal extends Error {}
+class ErrorReply extends Error {}
 
 /** A symbol is a simple string, such as OK. */
-type Reply = string | number | boolean | symbol | null | undefined | Refusal | readonly Reply[];
+type Reply = string | number | boolean | symbol | null | undefined | ErrorReply | readonly Reply[];
 const ok = Symbol('OK');
 
-function encoded(reply: Reply, isThird: boolean): string {
-  if (reply === null || reply === undefined) return isThird ? '_\r\n' : '$-1\r\n';
+function encoded(reply: Reply, isResp3: boolean): string {
+  if (reply === null || reply === undefined) return isResp3 ? '_\r\n' : '$-1\r\n';
   if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
   if (typeof reply === 'symbol') return `+${reply.description}\r\n`;
   if (typeof reply !== 'object') return `:${Number(reply)}\r\n`;
-  if (reply instanceof Refusal) return `-${reply.message}\r\n`;
-  const mark = (isThird ? marks.get(reply) : undefined) ?? '*';
-  return `${mark}${reply.length / (mark === '%' ? 2 : 1)}\r\n${reply.map((each) => encoded(each, isThird)).join('')}`;
+  if (reply instanceof ErrorReply) return `-${reply.message}\r\n`;
+  const mark = (isResp3 ? marks.get(reply) : undefined) ?? '*';
+  return `${mark}${reply.length / (mark === '%' ? 2 : 1)}\r\n${reply.map((each) => encoded(each, isResp3)).join('')}`;
 }
 
-/** Lists that are something else in RESP3. */
+/** The RESP3 type marker of arrays that are maps or push messages. */
 const marks = new WeakMap<object, string>();
 const asMap = (list: Reply[]): Reply => (marks.set(list, '%'), list);
 const asPush = (list: Reply[]): Reply => (marks.set(list, '>'), list);
 
-/** The words of the first command and where it ends; null: not all of it has come. */
+/** Parses the first command. Returns its arguments and its end offset, or null if it is incomplete. */
 function firstCommand(text: string): [string[], number] | null {
   let at = text.indexOf('\n') + 1;
   if (at === 0) return null;
   if (!text.startsWith('*')) return [text.slice(0, at).trim().split(/ +/), at];
-  const words: string[] = [];
+  const argv: string[] = [];
   for (let left = Number(text.slice(1, at)); left > 0; left--) {
     const start = text.indexOf('\n', at) + 1;
     at = start + Number(text.slice(at + 1, start)) + 2;
     if (start === 0 || !(at <= text.length)) return null;
-    words.push(text.slice(start, at - 2));
+    argv.push(text.slice(start, at - 2));
   }
-  return [words, at];
+  return [argv, at];
 }
 
 type Type = 'string' | 'hash' | 'list' | 'set';
@@ -157,7 +159,7 @@ class Connection {
   readonly node: Node;
   readonly socket: net.Socket;
   readonly channels = new Set<string>();
-  /** By key: what it held when it was first watched. */
+  /** By key: its value when WATCH was first called on it. */
   readonly watched = new Map<string, string | undefined>();
   queued: string[][] | null = null;
   protocol = 2;
@@ -174,18 +176,18 @@ class Connection {
       text += piece;
       for (let next = firstCommand(text); next !== null; next = firstCommand(text)) {
         text = text.slice(next[1]);
-        this.say(await this.do(next[0]));
+        this.send(await this.do(next[0]));
         if (/^quit$/i.test(next[0][0] ?? '')) return;
       }
     }
   }
 
-  say(reply: Reply): void {
+  send(reply: Reply): void {
     if (this.socket.writable) this.socket.write(encoded(reply, this.protocol === 3), 'latin1');
   }
 
-  do(words: string[]): Reply | Promise<Reply> {
-    const [given = '', ...args] = words;
+  do(argv: string[]): Reply | Promise<Reply> {
+    const [given = '', ...args] = argv;
     const name = given.toLowerCase();
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined) {
@@ -196,16 +198,16 @@ class Connection {
           command: name.toUpperCase(),
         }),
       );
-      return new Refusal(`ERR unknown command '${given}'`);
+      return new ErrorReply(`ERR unknown command '${given}'`);
     }
     if (args.length < command.length - 1)
-      return new Refusal(`ERR wrong number of arguments for '${name}' command`);
+      return new ErrorReply(`ERR wrong number of arguments for '${name}' command`);
     if (this.queued !== null && name !== 'exec' && name !== 'discard')
-      return (this.queued.push(words), Symbol('QUEUED'));
+      return (this.queued.push(argv), Symbol('QUEUED'));
     try {
       return command(this, ...args);
     } catch (error) {
-      if (error instanceof Refusal) return error;
+      if (error instanceof ErrorReply) return error;
       throw error;
     }
   }
@@ -214,25 +216,25 @@ class Connection {
     const stored: Stored | null = JSON.parse(this.node.program.server.values.get(key) ?? 'null');
     if (stored === null || (stored[2] ?? Infinity) <= Date.now()) return null;
     if (type !== undefined && stored[0] !== type)
-      throw new Refusal('WRONGTYPE Operation against a key holding the wrong kind of value');
+      throw new ErrorReply('WRONGTYPE Operation against a key holding the wrong kind of value');
     return stored;
   }
 
   put(key: string, stored: Stored | null): true {
     const { server } = this.node.program;
-    const answer = (said: unknown): void => {
-      if (said !== refused) return;
-      throw new Refusal(
+    const onResult = (result: unknown): void => {
+      if (result !== refused) return;
+      throw new ErrorReply(
         server.primary === 0
           ? 'MISCONF Errors writing to the AOF file'
           : "READONLY You can't write against a read only replica.",
       );
     };
-    server.ask(['set', key, JSON.stringify(stored)], answer, this.socket.remotePort ?? 0);
+    server.handleCommand(['set', key, JSON.stringify(stored)], onResult, this.socket.remotePort ?? 0);
     return true;
   }
 
-  /** Lets `work` read or change a collection; one that is empty is gone. */
+  /** Lets `work` read or change a collection. An empty collection is deleted. */
   private within<Items extends Iterable<Reply>>(
     key: string,
     type: Type,
@@ -264,11 +266,11 @@ class Connection {
 
 function integer(text: string | undefined): number {
   if (/^-?\d+$/.test(text ?? '')) return Number(text);
-  throw new Refusal('ERR value is not an integer or out of range');
+  throw new ErrorReply('ERR value is not an integer or out of range');
 }
 
-const pairsOf = (words: string[]) =>
-  words.flatMap((word, at) => (at % 2 === 0 ? [[word, words[at + 1] ?? ''] as const] : []));
+const pairsOf = (argv: string[]) =>
+  argv.flatMap((word, at) => (at % 2 === 0 ? [[word, argv[at + 1] ?? ''] as const] : []));
 const countOf = <Item>(items: Item[], holds: (item: Item) => unknown): number => items.filter(holds).length;
 const between = (items: string[], from: string, to: string): string[] =>
   items.slice(integer(from), integer(to) + 1 || undefined);
@@ -327,7 +329,7 @@ function remove(client: Connection, ...keys: string[]): number {
   return countOf(keys, (key) => client.find(key) !== null && client.put(key, null));
 }
 
-/** An answer for each channel. */
+/** Sends one reply per channel. */
 function subscription(client: Connection, verb: 'subscribe' | 'unsubscribe', channels: string[]): Reply {
   const replies = channels.map(
     (channel) => (
@@ -335,7 +337,7 @@ function subscription(client: Connection, verb: 'subscribe' | 'unsubscribe', cha
       asPush([verb, channel, client.channels.size])
     ),
   );
-  for (const reply of replies.slice(0, -1)) client.say(reply);
+  for (const reply of replies.slice(0, -1)) client.send(reply);
   return replies.at(-1) ?? asPush([verb, null, 0]);
 }
 
@@ -344,19 +346,19 @@ function execute(client: Connection): Reply {
   const isUntouched = [...watched].every(([key, held]) => node.program.server.values.get(key) === held);
   client.queued = null;
   watched.clear();
-  if (queued === null) return new Refusal('ERR EXEC without MULTI');
-  return isUntouched ? queued.map((words) => client.do(words) as Reply) : null;
+  if (queued === null) return new ErrorReply('ERR EXEC without MULTI');
+  return isUntouched ? queued.map((argv) => client.do(argv) as Reply) : null;
 }
 
-function askSentinel({ node: { addresses, program }, socket }: Connection, question: string): Reply {
+function sentinelCommand({ node: { addresses, program }, socket }: Connection, subcommand: string): Reply {
   const primary = addresses[program.sentinel.config.primary - 1];
   const all = (but: unknown, port: number, flags: string): Reply =>
     addresses.filter((ip) => ip !== but).map((ip) => asMap(['ip', ip, 'port', String(port), 'flags', flags]));
-  if (/^get-master-addr-by-name$/i.test(question)) return [primary, String(ports.clients)];
-  if (/^sentinels$/i.test(question)) return all(socket.localAddress, ports.sentinel, 'sentinel');
-  return /^(?:slaves|replicas)$/i.test(question)
+  if (/^get-master-addr-by-name$/i.test(subcommand)) return [primary, String(ports.clients)];
+  if (/^sentinels$/i.test(subcommand)) return all(socket.localAddress, ports.sentinel, 'sentinel');
+  return /^(?:slaves|replicas)$/i.test(subcommand)
     ? all(primary, ports.clients, 'slave')
-    : new Refusal(`ERR unknown subcommand '${question}'`);
+    : new ErrorReply(`ERR unknown subcommand '${subcommand}'`);
 }
 
 const commands: Readonly<Record<string, (client: Connection, ...args: string[]) => Reply | Promise<Reply>>> =
@@ -368,13 +370,13 @@ const commands: Readonly<Record<string, (client: Connection, ...args: string[]) 
     auth: () => ok,
     client: () => ok,
     quit: () => ok,
-    select: (_, index) => (index === '0' ? ok : new Refusal('ERR DB index is out of range')),
+    select: (_, index) => (index === '0' ? ok : new ErrorReply('ERR DB index is out of range')),
     info: ({ node }) =>
       `redis_version:7.0.0\r\nloading:0\r\nrole:${node.program.server.primary === 0 ? 'master' : 'slave'}\r\n`,
-    sentinel: askSentinel,
+    sentinel: sentinelCommand,
     wait: ({ node, socket }, replicas, ms) =>
       new Promise((resolve) =>
-        node.program.server.ask(
+        node.program.server.handleCommand(
           ['wait', Number(replicas), Number(ms) || 2 ** 30],
           (count) => resolve(count === refused ? 0 : Number(count)),
           socket.remotePort ?? 0,
@@ -385,7 +387,7 @@ const commands: Readonly<Record<string, (client: Connection, ...args: string[]) 
     mget: (client, ...keys) =>
       keys.map((key) => (client.find(key)?.[0] === 'string' ? client.find(key)?.[1] : null)),
     set: setString,
-    mset: (client, ...words) => pairsOf(words).map(([key, value]) => setString(client, key, value))[0],
+    mset: (client, ...argv) => pairsOf(argv).map(([key, value]) => setString(client, key, value))[0],
     setnx: (client, key, value) => setString(client, key, value, 'NX') === ok,
     setex: (client, key, seconds, value) => setString(client, key, value, 'EX', seconds),
     psetex: (client, key, ms, value) => setString(client, key, value, 'PX', ms),
@@ -410,8 +412,8 @@ const commands: Readonly<Record<string, (client: Connection, ...args: string[]) 
     ttl: (client, key) => timeLeft(client, key, 1000),
     pttl: (client, key) => timeLeft(client, key, 1),
 
-    hset: (client, key, ...words) =>
-      client.hash(key, (all) => countOf(pairsOf(words), (pair) => all.size < all.set(...pair).size)),
+    hset: (client, key, ...argv) =>
+      client.hash(key, (all) => countOf(pairsOf(argv), (pair) => all.size < all.set(...pair).size)),
     hsetnx: (client, key, name, value) =>
       client.hash(key, (all) => !all.has(name) && all.set(name, value).has(name)),
     hget: (client, key, name) => client.hash(key, (all) => all.get(name)),
@@ -459,8 +461,8 @@ const commands: Readonly<Record<string, (client: Connection, ...args: string[]) 
     unsubscribe: (client, ...channels) =>
       subscription(client, 'unsubscribe', channels.length > 0 ? channels : [...client.channels]),
     publish({ node }, channel, message) {
-      const hearers = [...node.connections].filter(({ channels }) => channels.has(channel));
-      for (const each of hearers) each.say(asPush(['message', channel, message]));
-      return hearers.length;
+      const subscribers = [...node.connections].filter(({ channels }) => channels.has(channel));
+      for (const each of subscribers) each.send(asPush(['message', channel, message]));
+      return subscribers.length;
     },
   };

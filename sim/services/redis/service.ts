@@ -1,4 +1,6 @@
-/** A model of Redis with Sentinel as a service, for Node programs. Its servers run in the worker (server.ts). */
+/**
+ * A model of Redis with Sentinel as a service, for Node programs. Its servers run in the worker (server.ts).
+ */
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, wholeNumber } from '../../base/input.ts';
@@ -11,7 +13,9 @@ import { startBuiltIn } from '../../runtimes/node/system_calls.ts';
 
 /** Options of `redis`. */
 export interface RedisOptions {
-  /** The number of machines, each with a server and a sentinel (default 1). The first starts as the primary. */
+  /**
+   * The number of machines, each with a server and a sentinel (default 1). The first starts as the primary.
+   */
   readonly members?: number;
 }
 
@@ -26,7 +30,8 @@ export interface RedisCalls {
 const optionsSchema = z.strictObject({ members: wholeNumber(1, membersMax).optional() });
 
 /**
- * A model of Redis on port 6379, with sentinels of `mymaster` on port 26379. Throws UsageError for an invalid option.
+ * A model of Redis on port 6379, with sentinels of `mymaster` on port 26379. Throws UsageError for an invalid
+ * option.
  *
  * @example
  * machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') }

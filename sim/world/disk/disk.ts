@@ -1,13 +1,14 @@
 /**
- * One member's disk, behind a page cache. It outlives the member's crashes.
+ * One machine's disk, behind a page cache. The disk survives crashes.
  *
- *     write, rename, truncate      change the cache, and reads see them at once
- *     sync                         takes what is dirty with it, and makes it durable when its time has come: those of one file in their order,
- *                                  two files on their own, so that what was written last may be durable first
- *     power loss                   keeps, drops or tears what no finished sync has covered (`crash`)
- *     the process alone ends       syncs go on and nobody is told (`abandonSyncs`); the next process reads the cache as it is
+ *     write, rename, truncate   change the page cache; reads see the change at once
+ *     sync                      makes the dirty data durable after a latency. Syncs of one file complete in
+ *                               order. Syncs of different files are independent and can be reordered.
+ *     power loss                keeps, drops or tears data that no completed sync covers (`crash`)
+ *     process exit              pending syncs complete without a callback (`abandonSyncs`), and the next
+ *                               process sees the same page cache
  *
- * What is on it stands in files.ts, what can go wrong in faults.ts.
+ * files.ts stores the contents. faults.ts has the fault model.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
@@ -37,37 +38,43 @@ import {
   VirtualFile,
 } from './files.ts';
 
-/** What a virtual disk needs from the world: a clock, a call back later, and someone who writes the trace. */
+/** What a virtual disk needs from the world: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
   nowNs(): number;
   /**
-   * Calls `completeSync(id)` of the disk at `atNs`. Of one file times never go back from one call to the next, so a scheduler that
-   * breaks ties by order of scheduling keeps the order of submission.
+   * Schedules a call of the disk's `completeSync(id)` at `atNs`. For one file, `atNs` never decreases from
+   * call to call, so a scheduler that breaks ties in FIFO order preserves the order of submission.
    */
   scheduleCompletion(id: number, atNs: number): void;
   onWrite(path: string, offsetBytes: number, lengthBytes: number): void;
-  /** `bytes` is how much this sync will make durable; `path` is a directory's for syncDirectory. */
+  /** `bytes` is the amount that this sync will make durable. For `syncDirectory`, `path` is the directory. */
   onSyncStart(id: number, path: string, bytes: number): void;
   onSyncDone(id: number, path: string, error: DiskErrorCode | null): void;
   onRename(from: string, to: string): void;
   onTruncate(path: string, sizeBytes: number): void;
   onRemove(path: string): void;
-  /** An injected fault took effect on this range, while the given sync was being done; -1 for none. */
+  /** Called when an injected fault takes effect on a byte range. `syncId` is the affected sync, or -1. */
   onFault(text: string, path: string, offsetBytes: number, lengthBytes: number, syncId: number): void;
 }
 
-/** Time and trace are the host's; chance comes from the disk's own random stream (latencies) and from the caller of `crash`. */
+/**
+ * A simulated disk. The host provides time and tracing. Latencies come from the disk's own random stream, and
+ * crash outcomes from the stream passed to `crash`.
+ */
 export class VirtualDisk implements Disk {
   readonly faults = noDiskFaults();
   latency: DiskLatency;
-  /** A sync failed and reads still show what it did not write: whoever starts on this page cache builds on sand. */
+  /**
+   * Whether a sync has failed while reads still return its data. A process that starts on this page cache
+   * sees data that is not durable.
+   */
   hidesLoss = false;
-  /** It has said of something that it is durable, and it was not, since the last power loss. */
+  /** Whether a sync has reported success without persisting its data, since the last power loss. */
   hasLied = false;
   private readonly host: DiskHost;
   private readonly random: RandomStream;
-  private readonly chances: FaultStreams;
-  private standsStill = false;
+  private readonly faultStreams: FaultStreams;
+  private isStalled = false;
   private hits = 0;
   private names = new Namespace();
   private syncs: PendingSync[] = [];
@@ -78,14 +85,14 @@ export class VirtualDisk implements Disk {
     this.host = host;
     this.latency = latency;
     this.random = random;
-    this.chances = new FaultStreams(random);
+    this.faultStreams = new FaultStreams(random);
   }
 
   write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     if (offsetBytes < 0 || !Number.isSafeInteger(offsetBytes))
       throw new AssertionError(`write to ${path} at offset ${offsetBytes}`);
     const file = this.names.file(path) ?? this.names.add(path, new VirtualFile());
-    if (this.chances.hits('write error', this.faults.writeErrorPer10k)) {
+    if (this.faultStreams.hits('write error', this.faults.writeErrorPer10k)) {
       file.writeError = 'EIO';
       this.fault('write error', path, offsetBytes, written.length);
       return;
@@ -103,7 +110,7 @@ export class VirtualDisk implements Disk {
 
   truncate(path: string, sizeBytes: number): void {
     const file = this.existing(path);
-    // Bytes that a sync on its way has promised must not become zeros under it: they are durable early.
+    // A pending sync must not persist the zeros that truncation leaves, so its bytes are made durable early.
     for (const sync of this.syncs) {
       if (sync.file !== file || sync.hardened) continue;
       file.harden(sync.ranges, sync.size);
@@ -150,18 +157,18 @@ export class VirtualDisk implements Disk {
       changes: [],
       writeError,
       hardened: false,
-      moved: false,
+      rescheduled: false,
       abandoned: false,
     });
   }
 
   syncDirectory(path: string, token: Token): void {
     const directory = this.names.directory(path);
-    assert(directory !== null, `sync of ${path}, which is no directory`);
+    assert(directory !== null, `sync of ${path}, which is not a directory`);
     const changes = this.names.takePending(directory);
     const id = this.nextSyncId++;
     const nothing = { target: directory, file: null, doneNs: 0, ranges: [], size: 0, writeError: null };
-    const untouched = { hardened: false, moved: false, abandoned: false };
+    const untouched = { hardened: false, rescheduled: false, abandoned: false };
     this.submit({ id, token, path, changes, ...nothing, ...untouched });
   }
 
@@ -175,16 +182,19 @@ export class VirtualDisk implements Disk {
     sync.doneNs = Math.max(aloneNs, before?.doneNs ?? 0);
     this.syncs.push(sync);
     this.host.onSyncStart(sync.id, sync.path, bytes);
-    if (!this.standsStill) this.host.scheduleCompletion(sync.id, sync.doneNs);
+    if (!this.isStalled) this.host.scheduleCompletion(sync.id, sync.doneNs);
   }
 
-  /** The time of a sync has come. Null if nobody is to be told: a crash came first, or the disk stands still, or stood still. */
+  /**
+   * Completes a sync that is due. Returns null if there is no callback to run: the machine crashed, the
+   * process exited, the disk is stalled, or the sync was rescheduled after a stall.
+   */
   completeSync(id: number): SyncCompletion | null {
     const at = this.syncs.findIndex((each) => each.id === id);
     const sync = this.syncs[at];
-    if (sync === undefined || this.standsStill) return null;
+    if (sync === undefined || this.isStalled) return null;
     const first = this.syncs.find(({ target }) => target === sync.target);
-    if (first !== sync && !sync.moved)
+    if (first !== sync && !sync.rescheduled)
       throw new AssertionError(`sync ${id} of ${sync.path} completes before sync ${first?.id}`);
     if (first !== sync) return null;
     this.syncs.splice(at, 1);
@@ -193,7 +203,7 @@ export class VirtualDisk implements Disk {
     return sync.abandoned ? null : { token: sync.token, error };
   }
 
-  /** For a program that waits for its sync without letting time pass. */
+  /** Completes all pending syncs at once, for a blocking call during which no simulated time passes. */
   completeAll(): SyncCompletion[] {
     return this.syncs.map(({ id }) => id).flatMap((id) => this.completeSync(id) ?? []);
   }
@@ -215,7 +225,7 @@ export class VirtualDisk implements Disk {
     }
     if (file === null) this.hardenNames(sync);
     else if (!sync.hardened) this.hardenFile(sync, file);
-    if (this.chances.hits('bit rot', faults.bitRotPer10k)) this.rot(sync.id);
+    if (this.faultStreams.hits('bit rot', faults.bitRotPer10k)) this.rot(sync.id);
     return sync.writeError;
   }
 
@@ -234,34 +244,37 @@ export class VirtualDisk implements Disk {
     const { staleReadPer10k, misdirectPer10k, mediaUnder } = this.faults;
     if (staleReadPer10k > 0) file.remember(ranges);
     const possible = ranges.length > 0 && isUnder(sync.path, mediaUnder);
-    if (!possible || !this.chances.hits('misdirect', misdirectPer10k)) {
+    if (!possible || !this.faultStreams.hits('misdirect', misdirectPer10k)) {
       file.harden(ranges, size);
       return;
     }
-    const moved = hardenMisdirected(
+    const misdirected = hardenMisdirected(
       { ...sync, file },
       filesUnder(this.names, mediaUnder),
-      this.chances.of('misdirect'),
+      this.faultStreams.of('misdirect'),
     );
-    if (moved === null) return;
-    const { from, to } = moved;
+    if (misdirected === null) return;
+    const { from, to } = misdirected;
     this.evict(from);
     this.evict(to);
     this.fault('misdirected write', sync.path, from.sector * sectorBytes, sectorBytes, sync.id);
     const victim = this.names.pathOf(to.file);
-    this.fault('overwritten by it', victim, to.sector * sectorBytes, sectorBytes, sync.id);
+    this.fault('overwritten by a misdirected write', victim, to.sector * sectorBytes, sectorBytes, sync.id);
   }
 
-  /** The cache forgets a sector that the platter lost behind its back, unless it is yet to be written. */
+  /**
+   * Evicts a sector that was corrupted on the platter from the page cache, unless the sector is dirty or
+   * being synced.
+   */
   private evict({ file, sector }: Sector): void {
-    const promised = this.syncs.some(
+    const isBeingSynced = this.syncs.some(
       (sync) => sync.file === file && !sync.hardened && rangesTouch(sync.ranges, sector),
     );
-    if (!promised && !file.isDirty(sector)) file.evict(sector);
+    if (!isBeingSynced && !file.isDirty(sector)) file.evict(sector);
   }
 
   private rot(syncId: number): void {
-    const place = anyBit(filesUnder(this.names, this.faults.mediaUnder), this.chances.of('bit rot'));
+    const place = anyBit(filesUnder(this.names, this.faults.mediaUnder), this.faultStreams.of('bit rot'));
     if (place !== null) this.flip(place.file, place.bit, syncId);
   }
 
@@ -278,12 +291,12 @@ export class VirtualDisk implements Disk {
     this.host.onFault(text, path, offsetBytes, lengthBytes, syncId);
   }
 
-  /** How often a fault took effect; a stall is none, for it does no harm of its own. */
+  /** How many times a fault has taken effect. Stalls are not counted, because they do no damage. */
   get faultsHit(): number {
     return this.hits;
   }
 
-  /** When the last of the syncs under way is due; 0 if there is none. */
+  /** When the last pending sync is due, or 0 if none is pending. */
   get busyUntilNs(): number {
     return this.syncs.reduce((ns, { doneNs }) => Math.max(ns, doneNs), 0);
   }
@@ -292,48 +305,56 @@ export class VirtualDisk implements Disk {
     return this.usedBytes;
   }
 
-  /** Whatever is on its way will be done, but nobody is left to be told: the process is gone, its machine runs. */
+  /**
+   * Called when the process exits while the machine keeps running. Pending syncs still complete, but without
+   * a callback.
+   */
   abandonSyncs(): void {
     for (const sync of this.syncs) sync.abandoned = true;
   }
 
-  /** Files with something durable, in path order. */
+  /** Returns the files that have durable contents, sorted by path. */
   durableFiles(): { readonly path: string; readonly bytes: number }[] {
     return durableFiles(this.names);
   }
 
-  /** Flips a bit of what is durable of a file (bit 0 is the lowest of byte 0). False if it has no such bit. */
+  /**
+   * Flips a bit in a file's durable contents (bit 0 is the lowest bit of byte 0). Returns false if there is
+   * no such bit.
+   */
   flipBit(path: string, bit: number): boolean {
     const file = this.names.file(path);
     return file !== null && this.flip(file, bit, -1);
   }
 
-  /** From now on no sync completes and no read succeeds, until `release`. */
+  /** Stalls the disk: no sync completes and no read succeeds until `release`. */
   stall(): void {
-    if (this.standsStill) return;
-    this.standsStill = true;
+    if (this.isStalled) return;
+    this.isStalled = true;
     this.host.onFault('stall', '', 0, 0, -1);
   }
 
-  /** Reads fail while this is so: a member that starts must wait. */
+  /** Reads fail during a stall, so a member that is starting must wait. */
   get stalled(): boolean {
-    return this.standsStill;
+    return this.isStalled;
   }
 
-  /** Ends a stall. What waited completes now, in order, or with what was to complete last before the stall. */
+  /**
+   * Ends a stall. Pending syncs complete in order, now or when the last of them was due, whichever is later.
+   */
   release(): void {
-    if (!this.standsStill) return;
-    this.standsStill = false;
+    if (!this.isStalled) return;
+    this.isStalled = false;
     const lastNs = Math.max(this.busyUntilNs, this.host.nowNs());
     for (const sync of this.syncs) {
-      sync.moved = true;
+      sync.rescheduled = true;
       sync.doneNs = lastNs;
       this.host.scheduleCompletion(sync.id, lastNs);
     }
     this.host.onFault('stall ended', '', 0, 0, -1);
   }
 
-  /** Exchanges all files with another disk, as when two disks are put into each other's machines. Both members must be down. */
+  /** Exchanges all files with another disk. Both machines must be down. */
   swapWith(other: VirtualDisk): void {
     assert(this.syncs.length === 0 && other.syncs.length === 0, 'swap of disks with syncs under way');
     [this.names, other.names] = [other.names, this.names];
@@ -341,7 +362,7 @@ export class VirtualDisk implements Disk {
     for (const disk of [this, other]) disk.fault('swapped', '', 0, disk.usedBytes);
   }
 
-  /** Removes all, as a new disk in the old one's place. The member must be down. */
+  /** Removes all files, as if the disk were replaced by a new one. The machine must be down. */
   wipe(): void {
     assert(this.syncs.length === 0, 'wipe of a disk with syncs under way');
     this.fault('wiped', '', 0, this.usedBytes);
@@ -350,19 +371,19 @@ export class VirtualDisk implements Disk {
   }
 
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
-    if (this.faults.readError || this.standsStill) {
-      const fault = this.standsStill ? 'read of a stalled disk' : 'read error';
+    if (this.faults.readError || this.isStalled) {
+      const fault = this.isStalled ? 'read of a stalled disk' : 'read error';
       this.fault(fault, path, offsetBytes, lengthBytes);
       throw new DiskError('EIO', path, 'read');
     }
     const file = this.names.file(path);
     if (file === null) throw new DiskError('ENOENT', path, 'read');
     const { staleReadPer10k, mediaUnder } = this.faults;
-    if (!isUnder(path, mediaUnder) || !this.chances.hits('stale read', staleReadPer10k))
+    if (!isUnder(path, mediaUnder) || !this.faultStreams.hits('stale read', staleReadPer10k))
       return file.read(offsetBytes, lengthBytes);
     const sectors = file.rememberedSectors(offsetBytes, lengthBytes);
     if (sectors.length === 0) return file.read(offsetBytes, lengthBytes);
-    const sector = this.chances.of('stale read').pick(sectors);
+    const sector = this.faultStreams.of('stale read').pick(sectors);
     this.fault('stale read', path, sector * sectorBytes, sectorBytes);
     return file.readStale(offsetBytes, lengthBytes, sector);
   }
@@ -407,9 +428,14 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Power loss. 'keep': all that was written survives; 'drop': nothing that was not synced; 'tear': every file on its own,
-   * a third of them whole, the others sector by sector, and every name; 'random' draws one of them. Syncs on their way never complete. Afterwards the cache holds
-   * what the platter holds.
+   * Simulates a power loss. Pending syncs never complete, and afterwards the page cache equals the platter.
+   * `mode` decides what happens to unsynced data:
+   *
+   * - `keep`: all of it survives.
+   * - `drop`: none of it survives.
+   * - `tear`: each file and each name change is decided separately. A third of the files are kept or dropped
+   *   whole, and the rest sector by sector.
+   * - `random`: one of the above.
    */
   crash(random: Random, mode: CrashMode): CrashOutcome {
     const outcome = mode === 'random' ? drawMode(random) : mode;
@@ -421,7 +447,7 @@ export class VirtualDisk implements Disk {
     this.hidesLoss = false;
     this.hasLied = false;
     const files = crashFiles(this.names, outcome, random);
-    const keepName = (chance: Random) => outcome === 'keep' || (outcome === 'tear' && chance.below(2) === 1);
+    const keepName = (stream: Random) => outcome === 'keep' || (outcome === 'tear' && stream.below(2) === 1);
     const nameCounts = this.names.crash(keepName, random);
     this.usedBytes = this.names.files().reduce((sum, file) => sum + file.size, 0);
     return {
@@ -436,12 +462,14 @@ export class VirtualDisk implements Disk {
     };
   }
 
-  /** Takes less memory until it is used again. */
+  /** Reduces the disk's memory use until it is next used. */
   settle(): void {
     for (const file of this.names.files()) file.settle();
   }
 
-  /** A copy that shares no state, for another world. Syncs on their way are copied; the new host must schedule them. */
+  /**
+   * Returns a deep copy for another world. Pending syncs are copied too, and the new host must schedule them.
+   */
   clone(host: DiskHost, random: RandomStream): VirtualDisk {
     const copy = new VirtualDisk(host, this.latency, random);
     Object.assign(copy.faults, this.faults);
@@ -450,7 +478,7 @@ export class VirtualDisk implements Disk {
     copy.syncs = this.syncs.map((sync) => copySync(sync, copyNode));
     copy.nextSyncId = this.nextSyncId;
     copy.usedBytes = this.usedBytes;
-    copy.standsStill = this.standsStill;
+    copy.isStalled = this.isStalled;
     copy.hidesLoss = this.hidesLoss;
     copy.hasLied = this.hasLied;
     copy.hits = this.hits;
@@ -458,14 +486,14 @@ export class VirtualDisk implements Disk {
   }
 }
 
-/** A sync between its submission and its completion, with what it promised to make durable. */
+/** A sync between submission and completion, with the data that it must make durable. */
 interface PendingSync {
   readonly id: number;
   readonly token: Token;
   readonly path: string;
-  /** What is synced: the file or the directory. */
+  /** The file or directory being synced. */
   readonly target: VirtualFile | VirtualDirectory;
-  /** When it is done. */
+  /** When the sync is due to complete. */
   doneNs: number;
   /** Null for a directory. */
   readonly file: VirtualFile | null;
@@ -473,15 +501,18 @@ interface PendingSync {
   readonly size: number;
   readonly changes: readonly NameChange[];
   readonly writeError: DiskErrorCode | null;
-  /** It had to be made durable before its time. */
+  /** Whether its data was made durable early, because the file was truncated. */
   hardened: boolean;
-  /** Whoever asked for it is gone: it is done, and nobody is told. */
+  /** Whether the process that requested it has exited. The sync still completes, but without a callback. */
   abandoned: boolean;
-  /** It was scheduled a second time, after a stall: completions may come out of turn, and are void then. */
-  moved: boolean;
+  /**
+   * Whether it was rescheduled after a stall. Completion events may then arrive out of order, and those are
+   * ignored.
+   */
+  rescheduled: boolean;
 }
 
-/** Of another world's disk, whose files `copyNode` copies. */
+/** Copies a pending sync for a cloned disk, whose files `copyNode` copies. */
 function copySync(sync: PendingSync, copyNode: CopyNode): PendingSync {
   return {
     ...sync,
@@ -497,17 +528,17 @@ export interface SyncCompletion {
   readonly error: DiskErrorCode | null;
 }
 
-/** What a crash did to what had not been synced. */
+/** What a crash did to the unsynced data. */
 export interface CrashOutcome {
-  /** 'random' is replaced by what was drawn. */
+  /** The mode that was applied. Never 'random'. */
   readonly mode: CrashMode;
   readonly keptSectors: number;
   readonly droppedSectors: number;
-  /** Files of which some un-synced sectors were kept and others lost. */
+  /** How many files had some unsynced sectors kept and others lost. */
   readonly tornFiles: number;
   readonly keptNames: number;
   readonly droppedNames: number;
-  /** Files that had un-synced sectors, in path order. */
+  /** The files that had unsynced sectors, sorted by path. */
   readonly files: readonly FileOutcome[];
 }
 
@@ -517,8 +548,10 @@ interface FileOutcome {
   readonly droppedSectors: number;
 }
 
-/** `member/snap/db: kept 3, lost 2; 1 name lost`; empty if all was synced. */
-export function crashWords({ files, keptNames, droppedNames }: CrashOutcome): string {
+/**
+ * Formats a crash outcome: `member/snap/db: kept 3, lost 2; names: lost 1`. Empty if everything was synced.
+ */
+export function formatCrashOutcome({ files, keptNames, droppedNames }: CrashOutcome): string {
   const counts = (kept: number, dropped: number): string =>
     [...(kept > 0 ? [`kept ${kept}`] : []), ...(dropped > 0 ? [`lost ${dropped}`] : [])].join(', ');
   const parts = files.map((each) => `${each.path}: ${counts(each.keptSectors, each.droppedSectors)}`);
@@ -527,8 +560,8 @@ export function crashWords({ files, keptNames, droppedNames }: CrashOutcome): st
 }
 
 /**
- * What a power loss does to the bytes of files, each in its turn; `mode` is not 'random' any more. Returns those that had something
- * un-synced, in path order.
+ * Applies a power loss to the contents of every file. `mode` must not be 'random'. Returns the files that had
+ * unsynced sectors, sorted by path.
  */
 function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutcome[] {
   const outcomes: FileOutcome[] = [];
@@ -545,7 +578,10 @@ function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutc
   return outcomes.sort((a, b) => compareStrings(a.path, b.path));
 }
 
-/** The kernel writes back file by file: one may be as new as it was in memory, and the next one, written before it, old. */
+/**
+ * The kernel writes back each file separately, so one file can be fully up to date while a file written
+ * earlier is stale.
+ */
 function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
   const draw = file.hasUnsynced() ? random.below(6) : 0;
   if (draw === 0) file.crashKeeping(counts);
@@ -553,13 +589,16 @@ function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void
   else file.crashTearing(random, counts);
 }
 
-// Tearing finds the most; a crash that keeps or drops all is what most people imagine.
+// Tearing gets half of the draws because it finds the most bugs.
 export function drawMode(random: Random): CrashMode {
   const draw = random.below(4);
   return draw === 0 ? 'keep' : draw === 1 ? 'drop' : 'tear';
 }
 
-/** The chances of a disk's faults: a stream per fault, made when the fault is first on, so that none shifts another. */
+/**
+ * One random stream per kind of disk fault, created on first use, so that enabling one fault does not change
+ * the draws of another.
+ */
 class FaultStreams {
   private readonly random: RandomStream;
   private readonly streams = new Map<string, RandomStream>();
@@ -577,19 +616,19 @@ class FaultStreams {
     return stream;
   }
 
-  /** A chance of 0 draws nothing. */
+  /** Draws whether the fault occurs. A probability of 0 consumes no randomness. */
   hits(fault: string, per10k: number): boolean {
     return per10k > 0 && this.of(fault).chance(per10k, 10_000);
   }
 }
 
-/** A place on the platter. */
+/** The location of a sector on the platter. */
 interface Sector {
   readonly file: VirtualFile;
   readonly sector: number;
 }
 
-/** Picks a sector of the files' platters, each with the same chance; null if there are none. */
+/** Picks a durable sector of the files uniformly at random. Returns null if there is none. */
 function anySector(files: readonly VirtualFile[], random: RandomStream): Sector | null {
   const counts = files.map((file) => Math.ceil(file.platterSize / sectorBytes));
   const total = counts.reduce((sum, count) => sum + count, 0);
@@ -603,7 +642,7 @@ function anySector(files: readonly VirtualFile[], random: RandomStream): Sector 
   return null;
 }
 
-/** Picks a bit of the files' platters; null if there is none. */
+/** Picks a random durable bit of the files. Returns null if there is none. */
 function anyBit(
   files: readonly VirtualFile[],
   random: RandomStream,
@@ -615,13 +654,13 @@ function anyBit(
   return { file: place.file, bit: byte * 8 + random.below(8) };
 }
 
-/** Files in a folder or below it, in path order. */
+/** Returns the files in or below a folder, sorted by path. */
 function filesUnder(names: Namespace, folder: string): VirtualFile[] {
   const files = names.files();
   return folder === '' ? files : files.filter((file) => isUnder(names.pathOf(file), folder));
 }
 
-/** Files that have something durable and a path, in path order. */
+/** Returns the files that have a path and durable contents, sorted by path. */
 function durableFiles(names: Namespace): { readonly path: string; readonly bytes: number }[] {
   return names
     .files()
@@ -629,7 +668,10 @@ function durableFiles(names: Namespace): { readonly path: string; readonly bytes
     .filter(({ path, bytes }) => path !== '' && bytes > 0);
 }
 
-/** Makes a sync durable but for one sector, which goes elsewhere. Returns where from and where to, null if all went right. */
+/**
+ * Makes a sync durable, except that one sector is written to the wrong place. Returns the intended and the
+ * actual location, or null if nothing was misdirected.
+ */
 function hardenMisdirected(
   sync: PendingSync & { readonly file: VirtualFile },
   files: readonly VirtualFile[],
@@ -649,7 +691,7 @@ function hardenMisdirected(
   return { from: { file, sector: victim }, to };
 }
 
-/** Flips one bit of the platter. False if it lies beyond the end. */
+/** Flips one bit on the platter. Returns false if the bit is beyond the end of the file. */
 function flipPlatterBit(file: VirtualFile, bit: number): boolean {
   const at = Math.floor(bit / 8);
   if (at >= file.platterSize) return false;

@@ -1,23 +1,25 @@
 /**
- * The fault model of disks: what can go wrong, when it strikes, what it does to a member's copy of the log, and how much of it a run may have.
+ * The disk fault model: what can go wrong, when, and what it does to a member's copy of the log (see `Harm`).
  *
- *     slow, slow bytes      every sync                          delays
- *     stall                 every sync, until the release       stops
- *     sync error            every sync                          stops     reads still show what was lost
- *     write error, full     a write: dropped whole              stops     the file's next sync says so
- *     read error            every read                          stops
- *     bit rot               a sync, or now: bits of the platter stops     in the log, which has checksums; else corrupts
- *     misdirected write     a sync: one sector goes elsewhere   forgets   in the log; else corrupts
- *     stale read            a read: one sector is an old one    forgets   in the log; else corrupts
- *     lying sync            every sync: nothing is durable      forgets
- *     lost directory sync   every sync of a directory           forgets
- *     lost rename           the same, from the first rename on  forgets
- *     swap                  now: two disks change places        stops
- *     wipe                  now: the disk is empty              forgets   once its member starts on it
- *     power loss            now: un-synced sectors are kept, dropped or torn; no damage, for nothing of it was promised
+ *     fault                 affects                          harm      remark
+ *     slow, low bandwidth   every sync                       delays
+ *     stall                 every sync, until released       stops
+ *     sync error            every sync                       stops     reads still return the lost data
+ *     write error, full     a write, dropped whole           stops     the file's next sync reports it
+ *     read error            every read                       stops
+ *     bit rot               bits on the platter              stops     corrupts, in files without checksums
+ *     misdirected write     one sector of a sync             forgets   corrupts, in files without checksums
+ *     stale read            one sector of a read             forgets   corrupts, in files without checksums
+ *     lying sync            every sync                       forgets
+ *     lost directory sync   every directory sync             forgets
+ *     lost rename           a directory sync's first rename  forgets   later name changes are lost too
+ *     swap                  two disks                        stops
+ *     wipe                  the whole disk                   forgets   once the member starts on it
+ *     power loss            unsynced sectors                 none      they were never guaranteed
  *
- * One disk may have any of them at once. How many disks may be damaged at once is the atlas's business (below): in a recoverable run never so
- * many that what was acknowledged is lost, or that nobody can be elected. What it forbids is not injected, and not recorded.
+ * One disk may have several faults at once. The fault atlas (`Atlas`) limits how many disks are damaged at
+ * once. In a recoverable run, acknowledged data is never lost and a leader can always be elected. A fault
+ * that the atlas vetoes is neither injected nor recorded.
  */
 import { assert } from '../../../core/base/assert.ts';
 
@@ -25,41 +27,57 @@ import { assert } from '../../../core/base/assert.ts';
 export interface DiskLatency {
   readonly syncMinNs: number;
   readonly syncMeanNs: number;
-  /** Only of the files in this folder; the others take the default's time. */
+  /** Limits this latency to the files in this folder. Other files get the default latency. */
   readonly under?: string;
 }
 
-/** An SSD's fsync: 0.3 ms and up, 2 ms on average. */
+/** The fsync latency of an SSD: at least 0.3 ms, and 2 ms on average. */
 export const defaultDiskLatency: DiskLatency = { syncMinNs: 300_000, syncMeanNs: 1_700_000 };
 
 /**
- * Faults that are switched on and off while a disk lives; data, so that a run's list can hold them. Chances are in parts per
- * 10,000, each drawn from a stream of its own, and only while it is above 0. See also VirtualDisk's methods: stall, flipBit, swapWith, wipe.
+ * The disk faults that can be switched on and off. They are plain data, so that a fault schedule can store
+ * them. Probabilities are in parts per 10,000. Each has its own random stream, which is used only while the
+ * probability is above 0.
+ *
+ * See also `stall`, `flipBit`, `swapWith` and `wipe` of `VirtualDisk`.
  */
 export interface DiskFaults {
   /** Syncs report success and make nothing durable. */
   lyingSync: boolean;
-  /** Syncs fail with EIO; what they covered is lost at the next crash, though reads still see it (as after Linux' fsync errors). */
+  /**
+   * Syncs fail with EIO. As on Linux, reads still return the affected data, but it is lost at the next crash.
+   */
   syncError: boolean;
   /** Every read throws EIO. */
   readError: boolean;
-  /** A write that would bring the files' total above this is dropped whole; the file's next sync says ENOSPC. */
+  /**
+   * A write that would take the total file size above this limit is dropped whole. The file's next sync fails
+   * with ENOSPC.
+   */
   fullAtBytes: number;
-  /** Syncs of directories report success and make no name durable. */
+  /** Directory syncs report success but make no name change durable. */
   lostDirectorySync: boolean;
-  /** Syncs of directories report success and lose the first rename and what came after it. */
+  /** Directory syncs report success but lose the first rename and all name changes after it. */
   lostRename: boolean;
-  /** Of writes: dropped whole; the file's next sync says EIO. */
+  /** The probability that a write is dropped whole. The file's next sync then fails with EIO. */
   writeErrorPer10k: number;
-  /** Of syncs with bytes: one sector goes to another place of the platter, and its own place keeps what was there. */
+  /**
+   * The probability that a sync writes one sector to the wrong place. The intended sector keeps its old
+   * contents.
+   */
   misdirectPer10k: number;
-  /** Of reads: one sector comes as it was before its last sync. Only syncs made while this is on can be forgotten so. */
+  /**
+   * The probability that a read returns one sector as it was before its last sync. Only syncs made while this
+   * fault is on are affected.
+   */
   staleReadPer10k: number;
-  /** Of syncs: one bit flips, anywhere on the platter. */
+  /** The probability that a sync flips one bit anywhere on the platter. */
   bitRotPer10k: number;
-  /** A folder: bits flip, sectors are misdirected and reads are stale only in files below it. Empty: anywhere. */
+  /**
+   * Limits bit rot, misdirected writes and stale reads to the files below this folder. Empty means anywhere.
+   */
   mediaUnder: string;
-  /** What a sync can move; its time grows with its bytes. */
+  /** The disk's bandwidth. A sync takes longer the more bytes it writes. */
   bytesPerSecond: number;
 }
 
@@ -80,31 +98,34 @@ export function noDiskFaults(): DiskFaults {
   };
 }
 
-const goodDisk = noDiskFaults();
-const faultNames = Object.keys(goodDisk) as (keyof DiskFaults)[];
+const healthyDisk = noDiskFaults();
+const faultNames = Object.keys(healthyDisk) as (keyof DiskFaults)[];
 
-/** Switches of a disk that are not as they are on a good one. */
+/** The fault settings that differ from those of a healthy disk. */
 export type DiskFaultSettings = Readonly<Partial<DiskFaults>>;
 
-/** Whether a path lies in a folder or below it; everything lies in ''. `mediaUnder` is read so. */
+/** Whether a path is in or below a folder. The folder '' contains every path. */
 export function isUnder(path: string, folder: string): boolean {
   return folder === '' || path.startsWith(`${folder}/`);
 }
 
-/** What a power loss leaves of what was not synced: all of it, nothing, a part of each, or one of these as drawn. */
+/**
+ * What a power loss does to unsynced data: keep all of it, drop all of it, keep random parts, or one of these
+ * at random.
+ */
 export type CrashMode = 'keep' | 'drop' | 'tear' | 'random';
 
-/** Only what differs from a good disk, in the order in which `DiskFaults` names it. */
+/** Returns only the settings that differ from a healthy disk, in the field order of `DiskFaults`. */
 export function faultSettings(faults: DiskFaultSettings): DiskFaultSettings {
-  const set = faultNames.filter((name) => faults[name] !== undefined && faults[name] !== goodDisk[name]);
+  const set = faultNames.filter((name) => faults[name] !== undefined && faults[name] !== healthyDisk[name]);
   return Object.fromEntries(set.map((name) => [name, faults[name]]));
 }
 
 export function isFaultless(faults: DiskFaults): boolean {
-  return faultNames.every((name) => faults[name] === goodDisk[name]);
+  return faultNames.every((name) => faults[name] === healthyDisk[name]);
 }
 
-/** The ways a disk can fail, as a nemesis names them. */
+/** The ways in which a disk can fail. */
 export type DiskFaultKind =
   | 'lyingSync'
   | 'syncError'
@@ -123,14 +144,21 @@ export type DiskFaultKind =
 
 /**
  * What a fault does to a member's copy of the log:
- * - delays: nothing, sooner or later the copy is there.
- * - stops: the member sees it and stops, or can't start. The copy is lost or out of reach, but the member says nothing wrong.
- * - forgets: the member can't see it. It goes on with a copy that lacks what it acknowledged, and votes with it.
- * - corrupts: the member can't see it. It goes on with a wrong state, and clients read it: no quorum helps against that.
+ *
+ * - `delays`: the copy is intact, but slower to reach.
+ * - `stops`: the member detects the fault and stops, or cannot start. The copy is unavailable, but the member
+ *   sends nothing wrong.
+ * - `forgets`: the member cannot detect the fault. It keeps running and voting with a log that lacks entries
+ *   it acknowledged.
+ * - `corrupts`: the member cannot detect the fault. It serves a wrong state to clients, which no quorum can
+ *   prevent.
  */
 type Harm = 'delays' | 'stops' | 'forgets' | 'corrupts';
 
-/** A misdirected or stale sector at the end of the log looks like a torn tail, and a wiped member like a new one. */
+/**
+ * The harm of each fault. A member cannot distinguish a misdirected or stale sector at the end of the log
+ * from a torn tail, or a wiped disk from a new one.
+ */
 export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   slow: 'delays',
   syncError: 'stops',
@@ -148,14 +176,14 @@ export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   wipe: 'forgets',
 };
 
-/** What damages a copy: faults, and what is done with a disk that had one. */
+/** What can damage a copy: a disk fault, or what happens to the disk afterwards. */
 export type DamageKind =
   | DiskFaultKind
   /** Flipped, misdirected or stale bytes in a file without checksums. */
   | 'stateRot'
-  /** An empty disk in the old one's place, as long as the member stays down; when it starts on it, that is a `wipe`. */
+  /** The disk was wiped and the member is still down. Starting the member turns this into a `wipe`. */
   | 'emptied'
-  /** A process starts on a page cache that still shows what a failed sync did not write. */
+  /** A process starts on a page cache that still serves data from a failed sync. */
   | 'hiddenLoss';
 
 export const harmOfDamage: Readonly<Record<DamageKind, Harm>> = {
@@ -166,32 +194,35 @@ export const harmOfDamage: Readonly<Record<DamageKind, Harm>> = {
 };
 
 export type AtlasMode =
-  /** Only faults after which the cluster can recover with all that it acknowledged. */
+  /** Allow only faults from which the cluster can recover without losing acknowledged data. */
   | 'recoverable'
-  /** Any fault; the run is judged on safety alone, and `exceeded` says whether safety was still promised. */
+  /** Allow any fault. `availabilityLost` and `safetyLost` record which guarantees no longer apply. */
   | 'unrestricted';
 
 const severity: Readonly<Record<Harm, number>> = { delays: 0, stops: 1, forgets: 2, corrupts: 3 };
 
-/** Damage of one member's copy. */
+/** The damage to one member's copy. */
 interface Damage {
   readonly member: number;
   readonly harm: Exclude<Harm, 'delays'>;
 }
 
 /**
- * Keeps the map of damaged copies and decides whether one more may be damaged. With n voters, a quorum of q, s of them stopped and
- * f forgetful:
- * - none has a wrong state, else safety is lost.
- * - n - s - f >= q, else nobody can be elected: availability is lost. (A log that lacks what was acknowledged may lack it in its
- *   middle, and then its member can't start.)
- * - f < 2q - n, else safety is lost: of the voters, n - q may never have had the entry; if those and the forgetful ones were a
- *   quorum, they could elect a leader without it. (Three or five members allow none, four or six one: Raft promises nothing once
- *   a member forgets what it acknowledged, thesis section 3.8.)
+ * The fault atlas: tracks the damaged copies and decides whether one more may be damaged.
+ *
+ * With n voters and a quorum of q, of which s are stopped and f have forgotten acknowledged entries, it
+ * requires:
+ *
+ * - No voter has a corrupt state. Otherwise safety is lost.
+ * - n - s - f >= q. Otherwise no leader can be elected and availability is lost. The f voters do not count,
+ *   because a gap in the middle of a log prevents a member from starting.
+ * - f < 2q - n. Otherwise safety is lost: n - q voters may never have had a committed entry, and together
+ *   with the f voters they could elect a leader without it. So three or five members allow f = 0, and four or
+ *   six allow f = 1. See section 3.8 of the Raft thesis.
  */
 export class Atlas {
   mode: AtlasMode;
-  /** At some time too many members were stopped, or could have forgotten. */
+  /** Whether, at any time, fewer than a quorum of the voters were undamaged. */
   availabilityLost = false;
   safetyLost = false;
   /** Voters, ascending. */
@@ -204,28 +235,31 @@ export class Atlas {
     this.setVoters(voters);
   }
 
-  /** Damage went beyond what can be recovered from, at some time. */
+  /** Whether, at any time, the damage exceeded what the cluster can recover from. */
   get exceeded(): boolean {
     return this.availabilityLost || this.safetyLost;
   }
 
-  /** After a change of membership. Who is no voter has no copy that counts. */
+  /** Updates the voters after a membership change. Only voters' copies count. */
   setVoters(voters: readonly number[]): void {
-    assert(voters.length > 0, 'a cluster has a voter');
+    assert(voters.length > 0, 'a cluster must have at least one voter');
     this.voters = [...voters].sort((a, b) => a - b);
-    this.note();
+    this.updateLostGuarantees();
   }
 
   /** Whether these faults may be injected on these members (two for a swap). */
   allows(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
     if (this.mode === 'unrestricted') return true;
     const harms = this.harmsWith(kinds, members);
-    // What does no further harm may be done also when too much is harmed already.
+    // A fault that adds no new harm is allowed even if the limits are already exceeded.
     const same = [...harms].every(([member, harm]) => this.harms.get(member) === harm);
     return same || (this.isAvailable(harms) && this.isSafe(harms));
   }
 
-  /** Asks, and notes the damage if the faults may be injected. The caller injects them exactly if this is true. */
+  /**
+   * Records the damage if the faults are allowed. The caller must inject them if and only if this returns
+   * true.
+   */
   damage(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
     if (!this.allows(kinds, members)) return false;
     for (const [member, harm] of this.harmsWith(kinds, members)) this.harms.set(member, harm);
@@ -234,19 +268,19 @@ export class Atlas {
       const added = listOf(kinds).filter((kind) => harmOfDamage[kind] !== 'delays' && !known.includes(kind));
       if (added.length > 0) this.history.set(member, [...known, ...added]);
     }
-    this.note();
+    this.updateLostGuarantees();
     return true;
   }
 
   /**
-   * The member's copy is whole again: its fault is off and it has caught up on a disk that tells the truth, or it was removed and
-   * joined again under another id.
+   * Marks the member's copy as intact again. Either its fault is off and it has caught up on a healthy disk,
+   * or it was removed and rejoined under a new id.
    */
   repaired(member: number): void {
     this.harms.delete(member);
   }
 
-  /** Members whose copies are damaged, ascending. */
+  /** Returns the damaged copies, sorted by member. */
   damaged(): readonly Damage[] {
     return [...this.harms].map(([member, harm]) => ({ member, harm })).sort((a, b) => a.member - b.member);
   }
@@ -255,7 +289,7 @@ export class Atlas {
     return this.harms.get(member) ?? null;
   }
 
-  /** Every kind of harmful fault that the member ever had, in the order of their first time. */
+  /** Returns every kind of damage that the member has ever had, in order of first occurrence. */
   faultsOf(member: number): readonly DamageKind[] {
     return this.history.get(member) ?? [];
   }
@@ -268,7 +302,8 @@ export class Atlas {
     for (const kind of listOf(kinds)) {
       const harm = harmOfDamage[kind];
       if (harm === 'delays') continue;
-      // The worst counts: a forgetful member that also stops may start again, and is forgetful still.
+      // Keep the worst harm: a member that forgets and also stops may restart, and its entries are then still
+      // missing.
       for (const member of members) {
         if (severity[harm] > severity[harms.get(member) ?? 'delays']) harms.set(member, harm);
       }
@@ -276,7 +311,7 @@ export class Atlas {
     return harms;
   }
 
-  private note(): void {
+  private updateLostGuarantees(): void {
     if (!this.isAvailable(this.harms)) this.availabilityLost = true;
     if (!this.isSafe(this.harms)) this.safetyLost = true;
   }

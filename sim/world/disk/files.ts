@@ -1,13 +1,14 @@
 /**
- * What is on a disk, twice: as reads see it (the page cache), and as a power loss leaves it (the platter).
+ * The contents of a disk in two versions: what reads see (the page cache) and what survives a power loss (the
+ * platter).
  *
- *     write "abc" to f       cache f = abc     platter -           dirty 0..3
- *     sync f                 cache f = abc     platter f = abc     f has no durable name yet
- *     syncDirectory          a power loss now leaves f = abc
- *     write "x" at 0         cache f = xbc     platter f = abc     a power loss leaves abc, or xbc if its sector was kept
+ *     write "abc" to f    cache f = abc    platter -          dirty 0..3
+ *     sync f              cache f = abc    platter f = abc    f has no durable name yet
+ *     syncDirectory       a power loss now leaves f = abc
+ *     write "x" at 0      cache f = xbc    platter f = abc    a power loss leaves abc or xbc
  *
- * Bytes become durable by the sync of their file, names by that of their directory. What differs is remembered: of files as dirty ranges, of
- * names as changes in their order.
+ * Syncing a file makes its bytes durable, and syncing a directory makes its names durable. Unsynced bytes are
+ * tracked as dirty ranges, and unsynced names as an ordered list of changes.
  */
 import { assert } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
@@ -17,52 +18,53 @@ import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.t
 const nothing = new Uint8Array(0);
 const capacityMin = 1024;
 
-/** As a database's pages are mostly; some runs have smaller ones. */
+/** The usual size of a database page. Some runs use smaller pages. */
 const blockBytesMax = 4096;
 
-/** What covers whole blocks from `start` on, and has not been made. */
-interface Unmade {
+/** A lazy write that covers whole blocks from `start` and whose bytes have not been computed yet. */
+interface LazyWrite {
   readonly start: number;
   readonly written: BytesOnDemand;
 }
 
 /**
- * The bytes of one side of a file. What was written as bytes on demand, in whole blocks, stays so until somebody reads any byte of this
- * side; it can be replaced, and copied to the other side, without ever being made.
+ * The bytes of one version of a file (page cache or platter). A block-aligned `BytesOnDemand` write stays
+ * lazy until any byte of this version is read. It can be overwritten, or copied to the other version, without
+ * being computed.
  */
 class Content {
-  private made: Uint8Array = nothing;
-  /** By where each block begins. */
-  private readonly unmade = new Map<number, Unmade>();
+  private buffer: Uint8Array = nothing;
+  /** The lazy blocks by start offset. */
+  private readonly lazy = new Map<number, LazyWrite>();
   private blockBytes = blockBytesMax;
 
-  get isMade(): boolean {
-    return this.unmade.size === 0;
+  get isMaterialized(): boolean {
+    return this.lazy.size === 0;
   }
 
-  /** All the bytes, and zeros after them, at least up to `end`: to be read, and to be changed. */
+  /** Returns the mutable buffer with all bytes computed, zero-padded to at least `end`. */
   upTo(end: number): Uint8Array {
-    if (end > this.made.length) this.made = grown(this.made, end);
-    if (this.unmade.size > 0) this.make();
-    return this.made;
+    if (end > this.buffer.length) this.buffer = grown(this.buffer, end);
+    if (this.lazy.size > 0) this.materialize();
+    return this.buffer;
   }
 
-  private make(): void {
-    let from: Unmade | null = null;
+  private materialize(): void {
+    let from: LazyWrite | null = null;
     let bytes: Uint8Array = nothing;
-    for (const [at, each] of this.unmade) {
+    for (const [at, each] of this.lazy) {
       if (each !== from) bytes = each.written.bytes();
       from = each;
       const end = at + this.blockBytes;
-      if (end > this.made.length) this.made = grown(this.made, end);
-      this.made.set(bytes.subarray(at - each.start, end - each.start), at);
+      if (end > this.buffer.length) this.buffer = grown(this.buffer, end);
+      this.buffer.set(bytes.subarray(at - each.start, end - each.start), at);
     }
-    this.unmade.clear();
+    this.lazy.clear();
   }
 
   private useBlocksOf(bytes: number): void {
     if (bytes === this.blockBytes) return;
-    this.make();
+    this.materialize();
     this.blockBytes = bytes;
   }
 
@@ -76,20 +78,20 @@ class Content {
     while (start % blockBytes !== 0 || end % blockBytes !== 0) blockBytes /= 2;
     if (blockBytes < sectorBytes) return this.write(start, written.bytes());
     this.useBlocksOf(blockBytes);
-    const unmade = { start, written };
-    for (let at = start; at < end; at += blockBytes) this.unmade.set(at, unmade);
+    const lazy = { start, written };
+    for (let at = start; at < end; at += blockBytes) this.lazy.set(at, lazy);
   }
 
-  /** Takes over the bytes [start, end) of the file's other side. */
+  /** Copies the bytes [start, end) from the file's other version. */
   copy(from: Content, start: number, end: number): void {
     let at = start;
-    if (!from.isMade) {
+    if (!from.isMaterialized) {
       const { blockBytes } = from;
       this.useBlocksOf(blockBytes);
       for (; at + blockBytes <= end; at += blockBytes) {
-        const unmade = from.unmade.get(at);
-        if (unmade === undefined) break;
-        this.unmade.set(at, unmade);
+        const lazy = from.lazy.get(at);
+        if (lazy === undefined) break;
+        this.lazy.set(at, lazy);
       }
     }
     if (at < end) this.upTo(end).set(from.upTo(end).subarray(at, end), at);
@@ -97,9 +99,9 @@ class Content {
 
   clone(): Content {
     const copy = new Content();
-    copy.made = this.made.slice();
+    copy.buffer = this.buffer.slice();
     copy.blockBytes = this.blockBytes;
-    for (const [at, unmade] of this.unmade) copy.unmade.set(at, unmade);
+    for (const [at, lazy] of this.lazy) copy.lazy.set(at, lazy);
     return copy;
   }
 }
@@ -110,8 +112,9 @@ export interface SectorCounts {
 }
 
 /**
- * One file, twice: `cache` is what reads see, `platter` what a crash leaves. Both are zero beyond their sizes. What differs
- * between them is covered by the dirty ranges, unless a failed sync gave those up.
+ * A file in two versions: `cache` is what reads see, and `platter` is what a crash leaves. Both are zero
+ * beyond their sizes. The dirty ranges cover all differences between them, except those that a failed sync
+ * discarded.
  */
 export class VirtualFile {
   readonly kind = 'file';
@@ -121,27 +124,31 @@ export class VirtualFile {
   writeError: DiskErrorCode | null = null;
   private cache = new Content();
   private platter = new Content();
-  /** While nobody uses the file there is no platter but these sectors, where it differs from the cache. */
-  private apart: ReadonlyMap<number, Uint8Array> | null = null;
+  /**
+   * While the file is idle (see `settle`), the platter is stored only as the sectors in which it differs from
+   * the cache.
+   */
+  private platterDiff: ReadonlyMap<number, Uint8Array> | null = null;
   private dirty: Ranges = [];
-  /** Sectors as they were before the last sync that covered them; filled only while stale reads are wanted. */
+  /** The contents of sectors before their last sync. Recorded only while the stale read fault is on. */
   private older = new Map<number, Uint8Array>();
 
   write(offset: number, written: Uint8Array | BytesOnDemand): void {
     if (written.length === 0) return;
-    this.part();
+    this.unsettle();
     const end = offset + written.length;
     this.cache.write(offset, written);
-    // A gap is written as zeros: the platter may hold older bytes there that an un-synced truncate has not reached.
+    // A gap is dirty too: the platter may still hold old bytes there, because of an unsynced truncate.
     const start = offset > this.size ? this.size : offset;
-    // Mostly it is the only one since the last sync: a literal has room for it, an empty array that is pushed to makes room for 17 numbers.
+    // There is usually one range per sync. A literal allocates just that, while pushing to an empty array
+    // allocates 17 slots.
     if (this.dirty.length === 0) this.dirty = [start, end];
     else addRange(this.dirty, start, end);
     if (end > this.size) this.size = end;
   }
 
   truncate(size: number): void {
-    this.part();
+    this.unsettle();
     if (size < this.size) this.cache.upTo(this.size).fill(0, size, this.size);
     else addRange(this.dirty, this.size, size);
     this.size = size;
@@ -163,14 +170,14 @@ export class VirtualFile {
     return taken;
   }
 
-  /** A sync that covered these ranges did not happen: they are un-synced again. */
+  /** Marks the ranges as dirty again, because the sync that took them did not persist them. */
   returnDirty(ranges: Ranges): void {
     this.dirty = [...ranges, ...this.dirty];
   }
 
   /** Makes the ranges durable, and the size the file had when their sync was submitted. */
   harden(ranges: Ranges, size: number): void {
-    this.part();
+    this.unsettle();
     for (let i = 0; i < ranges.length; i += 2) {
       const start = ranges[i] as number;
       const end = Math.min(ranges[i + 1] as number, size);
@@ -184,12 +191,12 @@ export class VirtualFile {
     this.platterSize = size;
   }
 
-  /** Keeps what the platter holds where these ranges are about to go. */
+  /** Saves the platter's current contents of these ranges, for later stale reads. */
   remember(ranges: Ranges): void {
     for (const sector of touchedSectors(ranges)) this.older.set(sector, this.platterSector(sector));
   }
 
-  /** Sectors of this part of the file that can be read as they were before, ascending. */
+  /** Returns the sectors in this byte range that have a saved older version, ascending. */
   rememberedSectors(offset: number, length: number): number[] {
     const end = Math.min(offset + length, this.size);
     const inside = [...this.older.keys()].filter(
@@ -198,7 +205,7 @@ export class VirtualFile {
     return inside.sort((a, b) => a - b);
   }
 
-  /** As `read`, but with an older sector in it. */
+  /** Like `read`, but returns the older version of one sector. */
   readStale(offset: number, length: number, sector: number): Uint8Array {
     const bytes = this.read(offset, length);
     const older = this.older.get(sector) as Uint8Array;
@@ -211,7 +218,7 @@ export class VirtualFile {
 
   /** A copy of one sector of the platter, zero beyond its end. */
   platterSector(sector: number): Uint8Array {
-    this.part();
+    this.unsettle();
     const bytes = new Uint8Array(sectorBytes);
     const start = sector * sectorBytes;
     const end = Math.max(start, Math.min(start + sectorBytes, this.platterSize));
@@ -219,9 +226,9 @@ export class VirtualFile {
     return bytes;
   }
 
-  /** Writes one sector of the platter behind the cache's back, as far as the platter's size goes. */
+  /** Writes one sector of the platter, bypassing the cache. Bytes beyond the platter's size are ignored. */
   setPlatterSector(sector: number, bytes: Uint8Array): void {
-    this.part();
+    this.unsettle();
     const start = sector * sectorBytes;
     const end = Math.min(start + sectorBytes, this.platterSize);
     if (start < end) this.platter.upTo(end).set(bytes.subarray(0, end - start), start);
@@ -231,9 +238,9 @@ export class VirtualFile {
     return rangesTouch(this.dirty, sector);
   }
 
-  /** Reads will see what the platter holds. Not for sectors that are yet to be synced. */
+  /** Reloads one sector of the cache from the platter. The sector must not have unsynced data. */
   evict(sector: number): void {
-    this.part();
+    this.unsettle();
     const start = sector * sectorBytes;
     const end = Math.min(start + sectorBytes, this.size);
     if (start < end) this.cache.upTo(end).set(this.platterSector(sector).subarray(0, end - start), start);
@@ -252,9 +259,12 @@ export class VirtualFile {
     this.reload();
   }
 
-  /** Power loss that keeps or loses each un-synced sector on its own, and the size. Returns whether it kept and lost. */
+  /**
+   * Power loss that keeps or loses each unsynced sector, and the size change, independently. Returns whether
+   * some sectors were kept and others lost.
+   */
   crashTearing(random: Random, counts: SectorCounts): boolean {
-    this.part();
+    this.unsettle();
     const sectors = touchedSectors(this.dirty);
     const size = this.tornSize(random, sectors);
     const cache = this.cache.upTo(size);
@@ -274,7 +284,10 @@ export class VirtualFile {
     return kept > 0 && kept < sectors.length;
   }
 
-  /** A size change is lost, kept, or (growing) got as far as some un-synced sector: file systems write it with the pages. */
+  /**
+   * Draws the file's size after a torn write: the old size, the new size or, if the file grew, the end of an
+   * unsynced sector. File systems update the size as they write pages.
+   */
   private tornSize(random: Random, sectors: readonly number[]): number {
     if (this.size === this.platterSize) return this.size;
     const grew = this.size > this.platterSize && sectors.length > 0;
@@ -286,43 +299,46 @@ export class VirtualFile {
   }
 
   private reload(): void {
-    this.part();
+    this.unsettle();
     this.dirty = [];
     this.writeError = null;
     this.size = this.platterSize;
     this.cache = this.platter.clone();
   }
 
-  /** Keeps one copy of what both sides have, for as long as nobody uses the file. */
+  /**
+   * Saves memory by storing the data that the cache and the platter share only once, until the file is next
+   * used.
+   */
   settle(): void {
-    // Both sides have what is not made in common.
-    if (this.apart !== null || !this.cache.isMade || !this.platter.isMade) return;
+    // Lazy blocks are already shared between the two versions.
+    if (this.platterDiff !== null || !this.cache.isMaterialized || !this.platter.isMaterialized) return;
     const cache = this.cache.upTo(this.platterSize);
     const platter = this.platter.upTo(this.platterSize);
-    const apart = new Map<number, Uint8Array>();
+    const platterDiff = new Map<number, Uint8Array>();
     for (let start = 0; start < this.platterSize; start += sectorBytes) {
       if (isEqualSector(cache, platter, start)) continue;
       const sector = start / sectorBytes;
-      apart.set(sector, this.platterSector(sector));
-      // Then two copies are as good.
-      if (apart.size * apartShare > this.platterSize / sectorBytes) return;
+      platterDiff.set(sector, this.platterSector(sector));
+      // With this many differences, the saving is not worthwhile.
+      if (platterDiff.size * diffShareMax > this.platterSize / sectorBytes) return;
     }
-    this.apart = apart;
+    this.platterDiff = platterDiff;
     this.platter = new Content();
   }
 
-  /** Before the platter is read or either side changes: two copies again. */
-  private part(): void {
-    const { apart } = this;
-    if (apart === null) return;
-    this.apart = null;
+  /** Undoes `settle`. Must be called before the platter is read or either version changes. */
+  private unsettle(): void {
+    const { platterDiff } = this;
+    if (platterDiff === null) return;
+    this.platterDiff = null;
     this.platter = this.cache.clone();
     this.platter.upTo(this.platterSize).fill(0, this.platterSize);
-    for (const [sector, bytes] of apart) this.setPlatterSector(sector, bytes);
+    for (const [sector, bytes] of platterDiff) this.setPlatterSector(sector, bytes);
   }
 
   clone(): VirtualFile {
-    this.part();
+    this.unsettle();
     const copy = new VirtualFile();
     copy.size = this.size;
     copy.platterSize = this.platterSize;
@@ -335,8 +351,8 @@ export class VirtualFile {
   }
 }
 
-/** One sector in so many may differ. */
-const apartShare = 8;
+/** `settle` gives up if more than one in this many sectors differs. */
+const diffShareMax = 8;
 
 function isEqualSector(a: Uint8Array, b: Uint8Array, start: number): boolean {
   for (let i = start; i < start + sectorBytes; i++) if ((a[i] ?? 0) !== (b[i] ?? 0)) return false;
@@ -350,8 +366,8 @@ function grown(bytes: Uint8Array, needed: number): Uint8Array {
 }
 
 /**
- * Byte ranges in the order they were written, flat: [start, end, start, end, ...]. Appending to the last one extends it, so a
- * file that only grows has one range however many writes it got.
+ * Byte ranges in the order they were written, flat: [start, end, start, end, ...]. Appending to the last one
+ * extends it, so a file that only grows has one range however many writes it got.
  */
 export type Ranges = number[];
 
@@ -400,14 +416,14 @@ export function rangesTouch(ranges: Ranges, sector: number): boolean {
 
 type Node = VirtualFile | VirtualDirectory;
 
-/** Names twice, as files have bytes twice: `live` is what lookups see, `durable` what a crash leaves. */
+/** A directory in two versions: `live` is what lookups see, and `durable` is what a crash leaves. */
 export class VirtualDirectory {
   readonly kind = 'directory';
   live = new Map<string, Node>();
   durable = new Map<string, Node>();
 }
 
-/** A change of names that no crash may split: a journal keeps all of a rename or nothing. */
+/** An atomic change of names. As in a journaling file system, a crash keeps all of a rename or none of it. */
 export interface NameChange {
   readonly removeFrom: VirtualDirectory | null;
   readonly removeName: string;
@@ -420,7 +436,7 @@ export interface NameChange {
 export class Namespace {
   root = new VirtualDirectory();
   private pending: NameChange[] = [];
-  // Paths of files found before; emptied when a name goes away.
+  // A cache of path lookups. Cleared whenever a name is removed.
   private readonly found = new Map<string, VirtualFile>();
 
   file(path: string): VirtualFile | null {
@@ -454,7 +470,7 @@ export class Namespace {
     return directory;
   }
 
-  add<Made extends Node>(path: string, node: Made): Made {
+  add<Added extends Node>(path: string, node: Added): Added {
     const directory = this.parent(path);
     directory.live.set(lastPart(path), node);
     this.pending.push({
@@ -515,7 +531,7 @@ export class Namespace {
     return taken;
   }
 
-  /** A sync that covered these changes did not happen: they are un-synced again. */
+  /** Marks the changes as unsynced again, because the sync that took them did not persist them. */
   returnPending(changes: readonly NameChange[]): void {
     this.pending = [...changes, ...this.pending];
   }
@@ -531,7 +547,7 @@ export class Namespace {
     return this.pending.length > 0;
   }
 
-  /** Every file that a name leads to, before or after a crash, in path order; each once. */
+  /** Returns every file that is reachable by a live or durable name, once each, in path order. */
   files(): VirtualFile[] {
     const seen = new Set<Node>();
     const files: VirtualFile[] = [];
@@ -554,7 +570,7 @@ export class Namespace {
     return files;
   }
 
-  /** The path that leads to a file now, else the one that a crash would bring back; '' if there is none. */
+  /** Returns a file's live path, or else its durable path, or '' if it has neither. */
   pathOf(file: VirtualFile): string {
     const find = (directory: VirtualDirectory, names: 'live' | 'durable', above: string): string => {
       for (const [name, node] of directory[names]) {
@@ -568,7 +584,10 @@ export class Namespace {
     return live === '' ? find(this.root, 'durable', '') : live;
   }
 
-  /** Keeps each un-synced change for which `keep` says so; then names are what is durable. */
+  /**
+   * Simulates a power loss: persists each unsynced change for which `keep` returns true, then resets the live
+   * names to the durable ones.
+   */
   crash(keep: (random: Random) => boolean, random: Random): { kept: number; dropped: number } {
     const kept = this.pending.filter(() => keep(random));
     const dropped = this.pending.length - kept.length;
@@ -583,18 +602,15 @@ export class Namespace {
     return { kept: kept.length, dropped };
   }
 
-  /** A copy of the tree, made with one `nodeCopier`. */
+  /** Copies the tree. `copyNode` must come from `nodeCopier`. */
   clone(copyNode: CopyNode): Namespace {
-    const made = new Namespace();
-    made.root = copyNode(this.root) as VirtualDirectory;
-    made.pending = this.pending.map((change) => copyChange(change, copyNode));
-    return made;
+    const copy = new Namespace(); copy.root = copyNode(this.root) as VirtualDirectory; copy.pending = this.pending.map((change) => copyChange(change, copyNode)); return copy;
   }
 }
 
 export type CopyNode = (node: Node) => Node;
 
-/** Copies nodes with all below them, each node once however many names lead to it. */
+/** Returns a function that deep-copies nodes. A node with several names is copied only once. */
 export function nodeCopier(): CopyNode {
   const copies = new Map<Node, Node>();
   const copyNode = (node: Node): Node => {

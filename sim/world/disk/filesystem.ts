@@ -4,8 +4,8 @@
  *     the lower layer     visible until a process writes to a file, which first copies it to the disk
  *     /tmp, /data, ...    empty at first
  *
- * A write is visible at once and outlives the process. It survives a power loss only after a sync. As on ext4,
- * syncing a file also makes its current name durable, but a later rename needs a sync of the directory.
+ * A write is visible at once and outlives the process. It survives a power loss only after a sync. As on
+ * ext4, syncing a file also makes its current name durable, but a later rename needs a sync of the directory.
  *
  * Paths are absolute and normalized. Every failure is a FileError.
  */
@@ -39,7 +39,7 @@ export interface FileEntry {
   readonly size: number;
 }
 
-/** These are stored and reported, but never enforced. */
+/** File metadata. It is stored and reported, but permissions are never enforced. */
 export interface FileAttributes {
   ino: number;
   mode: number;
@@ -73,7 +73,7 @@ export interface FileSystemOwner {
     readonly disk: VirtualDisk;
     readonly cause: number;
     registerCallback(callback: (error: DiskErrorCode | null, cause: number) => void): Token;
-    diskAnswer(completion: SyncCompletion, cause: number): void;
+    onSyncComplete(completion: SyncCompletion, cause: number): void;
   };
   wallNs(): bigint;
   post(callback: () => unknown, delayNs: number, cause: number): void;
@@ -84,7 +84,7 @@ interface OpenFile extends OpenOptions {
   position: number;
 }
 
-/** What a machine's processes share besides the disk's contents. */
+/** The file metadata that all processes of a machine share. */
 interface Inodes {
   readonly attributes: Map<string, FileAttributes>;
   count: number;
@@ -282,10 +282,10 @@ export class FileSystem {
   /** Syncs without letting time pass, for a blocking call. This also completes the syncs in progress. */
   syncNow(path: string): void {
     const { machine } = this.owner;
-    // A stalled disk never completes it.
+    // The default stands if the disk is stalled, because the sync then never completes.
     let failure = 'EIO' as DiskErrorCode | null;
     this.startSync(path, (error) => (failure = error));
-    for (const completion of this.disk.completeAll()) machine.diskAnswer(completion, machine.cause);
+    for (const completion of this.disk.completeAll()) machine.onSyncComplete(completion, machine.cause);
     if (failure !== null) throw new FileError(failure, 'fsync');
   }
 
@@ -332,7 +332,9 @@ export class FileSystem {
     for (const watcher of this.watchers) watcher(event, path);
   }
 
-  /** The parent may exist only in the lower layer or as a standard directory. Then it is created on the disk. */
+  /**
+   * The parent may exist only in the lower layer or as a standard directory. Then it is created on the disk.
+   */
   private prepareParent(path: string, syscall: string): void {
     const parent = parentOf(path);
     if (this.find(parent)?.isDirectory !== true) this.require(path, syscall);

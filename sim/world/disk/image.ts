@@ -1,16 +1,19 @@
-/** The content of a disk as data: as a power loss would leave it, and as it is put on a disk before its member starts. */
+/**
+ * Disk images: captures a disk as a power loss would leave it, and loads an image onto a disk before its
+ * machine starts.
+ */
 import type { Random } from '../../../core/ports.ts';
 import type { RandomStream } from '../random.ts';
 import type { DiskHost, VirtualDisk } from './disk.ts';
 import { type CrashMode, noDiskFaults } from './faults.ts';
 
-/** Everything on a disk: paths as the disk's own, relative with '/', in byte order. */
+/** The contents of a disk. Paths are relative, separated by '/', and sorted bytewise. */
 export interface DiskImage {
   readonly directories: readonly string[];
   readonly files: readonly { readonly path: string; readonly bytes: Uint8Array }[];
 }
 
-/** A host for a copy that no time passes for and nobody watches. */
+/** A host for a cloned disk, with no clock and no tracing. */
 const silentHost: DiskHost = {
   nowNs: () => 0,
   scheduleCompletion() {},
@@ -23,17 +26,20 @@ const silentHost: DiskHost = {
   onFault() {},
 };
 
-/** What a power loss would leave now; see VirtualDisk.crash. The disk and its streams are not touched. */
+/**
+ * Returns a copy of the disk as a power loss would leave it now (see `VirtualDisk.crash`). The original disk
+ * and its random streams are not changed.
+ */
 export function diskAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): VirtualDisk {
   const copy = disk.clone(silentHost, random.fork('copy'));
   copy.crash(random, mode);
-  // Faults of reading are not what is on the platter.
+  // Clear the faults, so that reads return exactly what is on the platter.
   Object.assign(copy.faults, noDiskFaults());
   copy.release();
   return copy;
 }
 
-/** The same as data. */
+/** Like `diskAfterCrash`, but returns an image. */
 export function imageAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): DiskImage {
   const copy = diskAfterCrash(disk, mode, random);
   const directories: string[] = [];
@@ -56,7 +62,10 @@ export function imageAfterCrash(disk: VirtualDisk, mode: CrashMode, random: Rand
 
 const keepsAll: Random = { below: () => 0 };
 
-/** Puts an image on a disk before its member starts; all of it is durable. The trace shows the writes. */
+/**
+ * Writes an image to a disk and makes it durable. Call it before the machine starts. The writes appear in the
+ * trace.
+ */
 export function loadImage(disk: VirtualDisk, image: DiskImage): void {
   for (const path of image.directories) disk.makeDirectory(path);
   for (const { path, bytes } of image.files) disk.write(path, 0, bytes);

@@ -1,5 +1,5 @@
-// The peer that detcd's checker of registers is measured beside: Porcupine, on the same operations.
-// Each line of the file: key, client, call, return, kind (0 read, 1 write, 2 swap), what it expects, what it sets, what it found.
+// Runs Porcupine on a register history, for comparison with the linearizability checker of detcd.
+// Each input line: key, client, call, return, kind (0 read, 1 write, 2 swap), expected, new value, result.
 package main
 
 import (
@@ -14,19 +14,19 @@ import (
 type input struct{ key, kind, expected, value int }
 
 func step(state, in, out any) (bool, any) {
-	held, asked, answer := state.(int), in.(input), out.(int)
-	switch asked.kind {
+	held, request, result := state.(int), in.(input), out.(int)
+	switch request.kind {
 	case 0:
-		return held == answer, held
+		return held == result, held
 	case 1:
-		return true, asked.value
+		return true, request.value
 	}
-	succeeded := held == asked.expected
-	if succeeded != (answer == 1) {
+	succeeded := held == request.expected
+	if succeeded != (result == 1) {
 		return false, held
 	}
 	if succeeded {
-		return true, asked.value
+		return true, request.value
 	}
 	return true, held
 }

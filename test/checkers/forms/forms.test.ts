@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { HistoryFormatError } from '../../../sim/checkers/history/file_reading.ts';
-import { type Judgement, judgeRecorded, parseRecorded, recipeNames } from '../../../sim/api/history_file.ts';
+import { type HistoryCheckResult, checkParsedHistory, parseRecorded, recipeNames } from '../../../sim/api/history_file.ts';
 
 interface Case {
   readonly head: Record<string, unknown> & { readonly recipe: string };
   readonly good: readonly object[];
-  /** Behind the good lines each of these is a lie, in these words. */
-  readonly lies: readonly (readonly [object, string])[];
+  /** Lines that cause a violation when appended to the valid ones, each with the expected message. */
+  readonly violating: readonly (readonly [object, string])[];
 }
 
 const a = { id: 'a' };
@@ -26,7 +26,7 @@ const cases: readonly Case[] = [
       { type: 'dequeue', value: 'x', call: 2, return: 3 },
       { type: 'dequeue', value: null, call: 4, return: 5 },
     ],
-    lies: [[{ type: 'dequeue', value: 'x', call: 4, return: 5 }, 'x was taken twice']],
+    violating: [[{ type: 'dequeue', value: 'x', call: 4, return: 5 }, 'x was taken twice']],
   },
   {
     head: { recipe: 'priorityQueue' },
@@ -35,16 +35,16 @@ const cases: readonly Case[] = [
       { type: 'enqueue', value: 'soon', priority: 1, call: 2, return: 3 },
       { type: 'dequeue', call: 0, return: 1 },
     ],
-    lies: [
+    violating: [
       [
         { type: 'dequeue', value: 'late', priority: 7, call: 4, return: 5 },
         'late of priority 7 was taken while soon of priority 1 waited',
       ],
       [
         { type: 'dequeue', value: 'other', priority: 0, call: 4, return: 5 },
-        'other was taken, but nobody put it',
+        'other was taken, but it was never enqueued',
       ],
-      [{ type: 'dequeue', call: 4, return: 5 }, 'somebody found the queue empty while late was in it'],
+      [{ type: 'dequeue', call: 4, return: 5 }, 'a client found the queue empty while late was in it'],
     ],
   },
   {
@@ -56,7 +56,7 @@ const cases: readonly Case[] = [
       { type: 'use', resource: 'l', token: 7, at: 4, accepted: true },
       { type: 'sure', resource: 'l', owner: 'y', token: 7, from: 4, until: 20 },
     ],
-    lies: [
+    violating: [
       [
         { type: 'hold', resource: 'l', owner: 'z', token: 7, call: 5, return: 6 },
         'y and z both got l with token 7',
@@ -75,14 +75,14 @@ const cases: readonly Case[] = [
       { type: 'observe', election: 'e', observer: 'o', token: 5, modRevision: 6, value: 'x1' },
       { type: 'observe', election: 'e', observer: 'o', token: 8, modRevision: 8, value: 'y1' },
     ],
-    lies: [
+    violating: [
       [
         { type: 'observe', election: 'e', observer: 'o', token: 5, modRevision: 9, value: 'x1' },
         'o saw the leader of token 5 of e after that of 8',
       ],
       [
         { type: 'observe', election: 'e', observer: 'p', token: 8, modRevision: 9, value: 'z' },
-        "p saw z as the leader's word in e, which nobody said",
+        "p saw z as the leader's value in e, which was never proclaimed",
       ],
       [
         { type: 'win', election: 'e', owner: 'z', token: 6, call: 9, return: 10 },
@@ -98,7 +98,7 @@ const cases: readonly Case[] = [
       { type: 'close', gate: 'g', call: 0, return: 1, released: 8 },
       { type: 'cross', gate: 'g', participant: 'x', call: 3, return: 9 },
     ],
-    lies: [
+    violating: [
       [{ type: 'pass', round: 's', participant: 'x', call: 0, return: 5 }, 'x passed s when 1 of 2 had come'],
       [
         { type: 'cross', gate: 'g', participant: 'y', call: 3, return: 4 },
@@ -113,7 +113,7 @@ const cases: readonly Case[] = [
       { type: 'commit', revision: 5, reads: [{ key: 'x', modRevision: 4 }], writes: [] },
       { type: 'balance', revision: 5, amounts: [3, 7] },
     ],
-    lies: [
+    violating: [
       [
         { type: 'commit', revision: 6, reads: [{ key: 'x', modRevision: 2 }], writes: ['z'] },
         'read x of revision 2 and committed at 6, but another changed x at 4',
@@ -128,7 +128,7 @@ const cases: readonly Case[] = [
       { type: 'sighting', watcher: 'w', instance: 'i', listed: true, at: 10 },
       { type: 'sighting', watcher: 'w', instance: 'i', listed: false, at: 115 },
     ],
-    lies: [
+    violating: [
       [
         { type: 'sighting', watcher: 'v', instance: 'i', listed: true, at: 20 },
         'v had i on its list to the end',
@@ -142,7 +142,7 @@ const cases: readonly Case[] = [
       { type: 'view', follower: 'f', revision: 3, content: 'A' },
       { type: 'view', follower: 'f', revision: 5, content: 'B' },
     ],
-    lies: [
+    violating: [
       [{ type: 'view', follower: 'f', revision: 4, content: 'B' }, 'f had revision 5 and went back to 4'],
       [{ type: 'view', follower: 'g', revision: 3, content: 'C' }, 'at revision 3 g had C, but f A'],
       [{ type: 'view', follower: 'f', revision: 6, content: 'C' }, 'f ended with C instead of B'],
@@ -165,7 +165,7 @@ const cases: readonly Case[] = [
         return: 7,
       },
     ],
-    lies: [
+    violating: [
       [
         { type: 'attempt', user: 'u', key: 'k', access: 'read', succeeded: true, call: 6, return: 7 },
         'u could read k although that was not allowed',
@@ -207,7 +207,7 @@ const cases: readonly Case[] = [
       { type: 'promote', id: 'c', call: 8, return: 9, error: 'notFound' },
       { type: 'end', member: 'n2', members: [b] },
     ],
-    lies: [
+    violating: [
       [{ type: 'list', call: 8, return: 9, members: [a, b] }, 'member list() = [a, b]'],
       [{ type: 'list', stale: true, call: 8, return: 9, members: [] }, 'member list(stale) = []'],
       [{ type: 'add', call: 8, return: 9, newId: 'a', members: [a, b] }, 'no place in any order'],
@@ -252,7 +252,7 @@ const cases: readonly Case[] = [
         error: 401,
       },
     ],
-    lies: [
+    violating: [
       [
         {
           type: 'watch',
@@ -262,11 +262,11 @@ const cases: readonly Case[] = [
           return: 7,
           events: [{ action: 'compareAndSwap', node: fileOf('y', 5), prevNode: fileOf('x', 3), at: 7 }],
         },
-        'it heard of compareAndSwap(/k, "y") of index 5, but not of create(/k, "x") of index 3',
+        'it received compareAndSwap(/k, "y") of index 5, but not create(/k, "x") of index 3',
       ],
       [
         { type: 'watch', key: '/k', waitIndex: 3, etcdIndex: 5, call: 6, return: 7, error: 401 },
-        'it was told that index 3 is cleared, but at index 5 the events from 1 on are kept',
+        'it got the error that index 3 is cleared, but at index 5 the events from 1 on are kept',
       ],
       [{ type: 'get', key: '/k', call: 8, return: 9, node: fileOf('x', 3) }, 'get(/k) = "x" of index 3'],
       [
@@ -289,31 +289,31 @@ const cases: readonly Case[] = [
   },
 ];
 
-function judge(head: object, lines: readonly object[]): Judgement {
+function check(head: object, lines: readonly object[]): HistoryCheckResult {
   const text = [{ type: 'recipe', ...head }, ...lines].map((line) => `${JSON.stringify(line)}\n`).join('');
-  return judgeRecorded(parseRecorded(text), { stepsMax: 100_000 });
+  return checkParsedHistory(parseRecorded(text), { stepsMax: 100_000 });
 }
 
 describe('histories of recipes', () => {
-  it('are there for every recipe', () => {
+  it('exist for every recipe', () => {
     expect(cases.map(({ head }) => head.recipe).sort()).toEqual([...recipeNames].sort());
-    expect(cases.filter(({ lies }) => lies.length === 0)).toEqual([]);
+    expect(cases.filter(({ violating }) => violating.length === 0)).toEqual([]);
   });
 
-  for (const { head, good, lies } of cases) {
-    it(`of a ${head.recipe} that is right are accepted`, () => {
-      const { verdict, violations, model } = judge(head, good);
+  for (const { head, good, violating } of cases) {
+    it(`of a ${head.recipe} are accepted if valid`, () => {
+      const { verdict, violations, model } = check(head, good);
       expect(violations.map(({ message }) => message)).toEqual([]);
       expect([verdict, model]).toEqual(['linearizable', head.recipe]);
     });
 
-    for (const [line, words] of lies) {
-      it(`of a ${head.recipe} are rejected: ${words}`, () => {
-        const { verdict, violations } = judge(head, [...good, line]);
+    for (const [line, message] of violating) {
+      it(`of a ${head.recipe} are rejected: ${message}`, () => {
+        const { verdict, violations } = check(head, [...good, line]);
         expect(verdict).toBe('violation');
-        expect(violations.map(({ message }) => message).join('\n')).toContain(words);
-        const told = violations.some(({ details, data }) => details.length > 0 || data !== undefined);
-        expect(told).toBe(true);
+        expect(violations.map(({ message }) => message).join('\n')).toContain(message);
+        const hasDetails = violations.some(({ details, data }) => details.length > 0 || data !== undefined);
+        expect(hasDetails).toBe(true);
       });
     }
   }
@@ -326,7 +326,7 @@ describe('histories of recipes', () => {
     [
       { recipe: 'stm' },
       { type: 'commit', revision: 3, reads: [], writes: [1] },
-      'field writes to be a list of texts',
+      'field writes to be a list of strings',
     ],
     [{ recipe: 'v2' }, { type: 'get', key: 'k', call: 0 }, 'field key to be a path that begins with /'],
     [{ recipe: 'v2' }, { type: 'get', key: '/k', call: 0, status: 'ok' }, 'field return to be a time'],
@@ -343,8 +343,8 @@ describe('histories of recipes', () => {
     ],
     [{ recipe: 'membership', members: [{}] }, {}, 'field members[0].id to be a text'],
     [{ recipe: 'permissions' }, { type: 'grant' }, 'field type to be one of change, attempt'],
-  ])('name the line and the field that are wrong: %j', (head, line, message) => {
-    expect(() => judge(head, [line])).toThrow(HistoryFormatError);
-    expect(() => judge(head, [line])).toThrow(message);
+  ])('name the invalid line and field: %j', (head, line, message) => {
+    expect(() => check(head, [line])).toThrow(HistoryFormatError);
+    expect(() => check(head, [line])).toThrow(message);
   });
 });

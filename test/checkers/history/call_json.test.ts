@@ -5,22 +5,22 @@ import type { EtcdRequest, EtcdResponse } from '../../../sim/services/etcd/check
 
 const [x, value] = [fromText('x'), fromText('v')];
 
-describe('requests and answers as JSON', () => {
-  it('of puts that keep the value or the lease says so, and names a lease even if there is none', () => {
+describe('requests and responses as JSON', () => {
+  it('of a put includes ignoreValue and ignoreLease, and then always a lease', () => {
     const put = (more: object): EtcdRequest => ({ kind: 'put', put: { key: x, value, ...more } });
     expect(requestJson(put({}))).toEqual({ kind: 'put', key: 'x', value: 'v' });
     expect(requestJson(put({ ignore_value: true }))).toMatchObject({ lease: '0', ignoreValue: true });
     expect(requestJson(put({ ignore_lease: true }))).toMatchObject({ lease: '0', ignoreLease: true });
   });
 
-  it('of a range says how it sorts and what it leaves out, unless that is as it comes anyway', () => {
-    const told = (more: object): unknown => requestJson({ kind: 'range', range: { key: x, ...more } });
+  it('of a range includes its sort order and filters unless they are the defaults', () => {
+    const json = (more: object): unknown => requestJson({ kind: 'range', range: { key: x, ...more } });
     const plain = { kind: 'range', key: 'x' };
-    expect(told({ sort_order: 'ASCEND', sort_target: 'KEY', min_mod_revision: 0 })).toEqual(plain);
-    expect(told({ sort_order: 'DESCEND' })).toEqual({ ...plain, sortOrder: 'descend' });
-    expect(told({ sort_target: 'CREATE' })).toEqual({ ...plain, sortTarget: 'create' });
+    expect(json({ sort_order: 'ASCEND', sort_target: 'KEY', min_mod_revision: 0 })).toEqual(plain);
+    expect(json({ sort_order: 'DESCEND' })).toEqual({ ...plain, sortOrder: 'descend' });
+    expect(json({ sort_target: 'CREATE' })).toEqual({ ...plain, sortTarget: 'create' });
     expect(
-      told({
+      json({
         sort_order: 'ASCEND',
         sort_target: 'VALUE',
         min_mod_revision: 1,
@@ -40,7 +40,7 @@ describe('requests and answers as JSON', () => {
   });
 
   it('of a txn includes what it read at older revisions', () => {
-    const asked: EtcdRequest = {
+    const request: EtcdRequest = {
       kind: 'txn',
       txn: {
         compare: [],
@@ -51,8 +51,8 @@ describe('requests and answers as JSON', () => {
         failure: [],
       },
     };
-    const told = requestJson(asked);
-    expect(told).toEqual({
+    const json = requestJson(request);
+    expect(json).toEqual({
       kind: 'txn',
       compares: [],
       success: [
@@ -72,7 +72,7 @@ describe('requests and answers as JSON', () => {
         ],
       },
     } as unknown as EtcdResponse;
-    expect(responseJson(asked, response)).toEqual({
+    expect(responseJson(request, response)).toEqual({
       kind: 'txn',
       succeeded: true,
       revision: 5,

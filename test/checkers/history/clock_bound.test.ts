@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { onFastestClock } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { parseJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import * as leases from '../../../sim/services/etcd/checkers/leases.ts';
 import {
   checkLeases,
@@ -30,7 +30,7 @@ const granted = operation(
   { kind: 'leaseGrant', lease: '7', ttl: 6, revision: 1, term: 2 },
 );
 
-/** Somebody finds the lease gone. */
+/** A renewal that finds the lease gone. */
 const goneAt = (ns: number): EtcdOperation =>
   operation(
     2,
@@ -42,26 +42,26 @@ const goneAt = (ns: number): EtcdOperation =>
 function broken(ns: number, fastPpm: number): boolean {
   const history = { operations: [granted, goneAt(ns)], watches: [] };
   const own = checkLeases(history, { fastPpm }).violations.length > 0;
-  // The check of leases knows of clocks, and finds the same in a history that was made for one that does not.
-  const promised = onFastestClock(historyOf(history), fastPpm);
-  expect(leases.checkLeases(promised, {}).violations.length > 0).toBe(own);
+  // The lease check must give the same result with a clock bound as with TTLs shortened by `onFastestClock`.
+  const shortened = onFastestClock(historyOf(history), fastPpm);
+  expect(leases.checkLeases(shortened, {}).violations.length > 0).toBe(own);
   return own;
 }
 
-describe('a history that tells how far off clocks were', () => {
+describe('a history with a clock drift bound', () => {
   const clocks = { fastPpm: 200_000, slowPpm: 100_000 };
   const operations = [granted, goneAt(5.2 * second)];
   const verdict = (history: EtcdHistory): string =>
-    judgeRecorded(parseRecorded(writeJsonLines(history)), { stepsMax: 1000 }).violations.map(
+    checkParsedHistory(parseRecorded(writeJsonLines(history)), { stepsMax: 1000 }).violations.map(
       ({ id }) => id,
     )[0] ?? 'none';
 
-  it('is judged by them', () => {
+  it('is checked with that bound', () => {
     expect(verdict({ operations, watches: [] })).toBe('lease/no-early-expiry');
     expect(verdict({ operations, watches: [], clocks })).toBe('none');
   });
 
-  it('is read as it was written', () => {
+  it('round-trips through JSON lines', () => {
     expect(parseJsonLines(writeJsonLines({ operations, watches: [], clocks }))).toEqual(
       historyOf({ operations, watches: [], clocks }),
     );
@@ -71,19 +71,19 @@ describe('a history that tells how far off clocks were', () => {
 });
 
 describe('a history under a bound on fast clocks', () => {
-  it('promises a lease for as long as the fastest clock makes it, and no shorter', () => {
+  it('guarantees a lease for its TTL on the fastest clock', () => {
     expect(broken(5.2 * second, 0)).toBe(true);
     expect(broken(5.2 * second, 200_000)).toBe(false);
     expect(broken(4.8 * second, 200_000)).toBe(true);
     expect(broken(6.1 * second, 0)).toBe(false);
   });
 
-  it('is the same history without a bound', () => {
+  it('is unchanged if the bound is 0', () => {
     const history = historyOf({ operations: [granted], watches: [] });
     expect(onFastestClock(history, 0)).toBe(history);
   });
 
-  it('leaves everything but times to live as it was', () => {
+  it('changes only the TTLs', () => {
     const put = operation(3, [1, 2], { kind: 'put', key: 'a', value: 'b' }, { kind: 'put', revision: 2 });
     const history = historyOf({ operations: [granted, put], watches: [] });
     const { operations } = onFastestClock(history, 500_000);

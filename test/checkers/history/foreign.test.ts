@@ -6,7 +6,7 @@ import {
   parseRobustnessOperations,
   parseRobustnessWatches,
 } from '../../../sim/services/etcd/checkers/history/robustness.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 
 const stepsMax = 100_000;
 
@@ -68,17 +68,17 @@ describe("reports of etcd's robustness suite", () => {
   const first = parseRobustnessOperations(
     [put('key1', 'a', 10, 2), put('key2', 'b', 20, 0, 'timeout')].join('\n'),
   );
-  const judge = (line: string, watch = ''): string => {
+  const check = (line: string, watch = ''): string => {
     const operations = joinClients([first, parseRobustnessOperations(line)]);
     const watches = parseRobustnessWatches(watch, 'client-2');
-    return judgeRecorded({ form: "etcd's robustness report", history: { operations, watches } }, { stepsMax })
+    return checkParsedHistory({ form: "etcd's robustness report", history: { operations, watches } }, { stepsMax })
       .verdict;
   };
 
-  it('are judged: what a lost answer did may be seen, what nobody did may not', () => {
-    expect(judge(list(40, 2, [['key1', 'a', 2]]))).toBe('linearizable');
+  it('may show the effect of a write without a response, but not a value that was never written', () => {
+    expect(check(list(40, 2, [['key1', 'a', 2]]))).toBe('linearizable');
     expect(
-      judge(
+      check(
         list(40, 3, [
           ['key1', 'a', 2],
           ['key2', 'b', 3],
@@ -86,17 +86,17 @@ describe("reports of etcd's robustness suite", () => {
       ),
     ).toBe('linearizable');
     expect(
-      judge(
+      check(
         list(40, 3, [
           ['key1', 'a', 2],
           ['key2', 'c', 3],
         ]),
       ),
     ).toBe('violation');
-    expect(judge(list(40, 2, []))).toBe('violation');
+    expect(check(list(40, 2, []))).toBe('violation');
   });
 
-  it('hold watches, judged against the order found', () => {
+  it('include watches, which are checked against the linearization', () => {
     const watch = (value: string): string =>
       JSON.stringify({
         Request: { Key: 'key', Revision: 2, WithPrefix: true, WithProgressNotify: true, WithPrevKV: true },
@@ -119,11 +119,11 @@ describe("reports of etcd's robustness suite", () => {
           { Events: null, IsProgressNotify: true, Revision: 2, Time: 60 },
         ],
       });
-    expect(judge(list(40, 2, [['key1', 'a', 2]]), watch('a'))).toBe('linearizable');
-    expect(judge(list(40, 2, [['key1', 'a', 2]]), watch('z'))).toBe('violation');
+    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('a'))).toBe('linearizable');
+    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('z'))).toBe('violation');
   });
 
-  it('keep 64-bit lease ids apart, and long values by their hashes', () => {
+  it('distinguish 64-bit lease ids, and long values by their hashes', () => {
     const line =
       '{"ClientId":1,"Input":{"Type":"leaseGrant","LeaseGrant":{"LeaseID":7587881234567890123}},"Call":1,"Output":{"LeaseGrant":{"LeaseID":0},"Revision":1,"Error":""},"Return":2}';
     expect(parseRobustnessOperations(line)[0]?.input).toEqual({
@@ -137,7 +137,7 @@ describe("reports of etcd's robustness suite", () => {
     });
   });
 
-  it('know compactions and their errors', () => {
+  it('include compactions and their errors', () => {
     const compact = (call: number, revision: number, error: string): string =>
       JSON.stringify({
         ClientId: 2,
@@ -146,21 +146,21 @@ describe("reports of etcd's robustness suite", () => {
         Output: { Compact: {}, ClientError: error, Revision: -1, Error: '' },
         Return: call + 1,
       });
-    expect(judge(compact(30, 2, ''))).toBe('linearizable');
+    expect(check(compact(30, 2, ''))).toBe('linearizable');
     expect(
-      judge(
+      check(
         `${compact(30, 2, '')}\n${compact(40, 2, 'etcdserver: mvcc: required revision has been compacted')}`,
       ),
     ).toBe('linearizable');
-    expect(judge(`${compact(30, 2, '')}\n${compact(40, 2, '')}`)).toBe('violation');
-    expect(judge(compact(40, 2, 'etcdserver: mvcc: required revision is a future revision'))).toBe(
+    expect(check(`${compact(30, 2, '')}\n${compact(40, 2, '')}`)).toBe('violation');
+    expect(check(compact(40, 2, 'etcdserver: mvcc: required revision is a future revision'))).toBe(
       'violation',
     );
   });
 });
 
 describe('EDN', () => {
-  it('is read as far as Jepsen writes it', () => {
+  it('is parsed in the subset that Jepsen writes', () => {
     expect(parseEdn(1, '{:a [1 -2 nil] :b "x y", :c #{true} :d :k}')).toEqual(
       new Map<string, unknown>([
         [':a', [1, -2, null]],
@@ -172,7 +172,7 @@ describe('EDN', () => {
     expect(() => parseEdn(3, '{:a [1}')).toThrow('line 3');
   });
 
-  it('of registers, alone and as tuples with versions, is judged', () => {
+  it('of registers is checked, plain or as tuples with versions', () => {
     const plain = (value: number): string =>
       [
         '{:process 0, :type :invoke, :f :write, :value 3}',
@@ -181,8 +181,8 @@ describe('EDN', () => {
         '{:process 1, :type :invoke, :f :read, :value nil}',
         `{:process 1, :type :ok, :f :read, :value ${value}}`,
       ].join('\n');
-    expect(judgeRecorded(parseRecorded(plain(3)), { stepsMax }).verdict).toBe('linearizable');
-    expect(judgeRecorded(parseRecorded(plain(4)), { stepsMax }).verdict).toBe('violation');
+    expect(checkParsedHistory(parseRecorded(plain(3)), { stepsMax }).verdict).toBe('linearizable');
+    expect(checkParsedHistory(parseRecorded(plain(4)), { stepsMax }).verdict).toBe('violation');
     const tuples = registersOf(
       readJepsenMaps(
         [

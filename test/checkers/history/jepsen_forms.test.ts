@@ -1,13 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { visitEdn } from '../../../sim/checkers/history/edn.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 
-const judge = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
-  const { form, verdict, operations } = judgeRecorded(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
+const check = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
+  const { form, verdict, operations } = checkParsedHistory(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
   return { form, verdict, operations };
 };
 
-/** A write of 3 by one, and what another reads behind it; a cas from 3 to 4 without an answer, and one that found another value. */
+/**
+ * A write of 3 and a later read by another client, a cas from 3 to 4 without a response, and a failed cas.
+ */
 const events = (read: string): string[] => [
   '0 :invoke :write 3',
   '0 :ok :write 3',
@@ -20,7 +22,7 @@ const events = (read: string): string[] => [
 ];
 const ofLog = (verdict: string): object => ({ form: "Jepsen's log", verdict, operations: 4 });
 
-describe('what Jepsen writes of registers', () => {
+describe('a Jepsen register log', () => {
   it.each([
     ['its old log', (event: string) => `INFO  jepsen.util - ${event.replaceAll(' :', '\t:')}`],
     [
@@ -38,9 +40,9 @@ describe('what Jepsen writes of registers', () => {
     ['history.txt', (event: string) => event],
     ['history.txt with CRLF', (event: string) => `${event}\r`],
   ])('is read: %s', (_name, written) => {
-    expect(judge(events('3').map(written))).toEqual(ofLog('linearizable'));
-    expect(judge(events('4').map(written))).toEqual(ofLog('linearizable'));
-    expect(judge(events('5').map(written))).toEqual(ofLog('violation'));
+    expect(check(events('3').map(written))).toEqual(ofLog('linearizable'));
+    expect(check(events('4').map(written))).toEqual(ofLog('linearizable'));
+    expect(check(events('5').map(written))).toEqual(ofLog('violation'));
   });
 
   it('is read with keys and reasons', () => {
@@ -55,11 +57,11 @@ describe('what Jepsen writes of registers', () => {
       '2\t:invoke\t:cas\t[8 [4 5]]',
       '2\t:fail\t:cas\t[8 [4 5]]\t:refused',
     ];
-    expect(judge(lines(3)).verdict).toBe('linearizable');
-    expect(judge(lines(4)).verdict).toBe('violation');
+    expect(check(lines(3)).verdict).toBe('linearizable');
+    expect(check(lines(4)).verdict).toBe('violation');
   });
 
-  it('is read with reasons in any words, over any number of lines', () => {
+  it('is read with free-form reasons that span several lines', () => {
     const lines = (last: string): string[] => [
       '0\t:invoke\t:write\t3',
       '0\t:info\t:write\t3\tindeterminate: no route to "n1 (after 3 tries',
@@ -68,17 +70,17 @@ describe('what Jepsen writes of registers', () => {
       '1\t:fail\t:read\tnil\t[:unavailable no leader}',
       last,
     ];
-    expect(judge(lines('')).verdict).toBe('linearizable');
-    expect(() => judge(lines('1\t:invo'))).toThrow('line 6');
-    expect(() => judge(lines('1\t:invoke\t:write\t3 4'))).toThrow('line 6: expected the end of the line');
+    expect(check(lines('')).verdict).toBe('linearizable');
+    expect(() => check(lines('1\t:invo'))).toThrow('line 6');
+    expect(() => check(lines('1\t:invoke\t:write\t3 4'))).toThrow('line 6: expected the end of the line');
   });
 
   it("may be Maelstrom's broadcast", () => {
     const lines = ['0 :invoke :broadcast 1', '0 :ok :broadcast 1', '0 :invoke :read nil', '0 :ok :read []'];
-    expect(judge(lines).verdict).toBe('violation');
+    expect(check(lines).verdict).toBe('violation');
   });
 
-  it('is told from what others logged', () => {
+  it('is separated from other log messages', () => {
     const others = [
       'INFO  jepsen.core - Worker 0 starting',
       'INFO  jepsen.util - Waiting for n1',
@@ -87,9 +89,9 @@ describe('what Jepsen writes of registers', () => {
       '\tat java.lang.Thread.run',
     ];
     const log = events('5').map((event) => `INFO  jepsen.util - ${event}`);
-    expect(judge([...others, ...log, ...others])).toEqual(ofLog('violation'));
-    expect(() => judge([...log, 'hello'])).toThrow('line 9: expected "INFO  jepsen.util');
-    expect(() => judge([...log, 'INFO  jepsen.util - 0 :invo'])).toThrow('line 9');
+    expect(check([...others, ...log, ...others])).toEqual(ofLog('violation'));
+    expect(() => check([...log, 'hello'])).toThrow('line 9: expected "INFO  jepsen.util');
+    expect(() => check([...log, 'INFO  jepsen.util - 0 :invo'])).toThrow('line 9');
   });
 });
 
@@ -113,43 +115,43 @@ describe('EDN files', () => {
     'may have errors as Clojure prints them: %j',
     (error) => {
       const event = '{:process 0, :f :write, :value 1, :type';
-      expect(judge([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('linearizable');
+      expect(check([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('linearizable');
     },
   );
 
-  it('may leave out more than a stack is deep', () => {
+  it('may have more discards than the call stack is deep', () => {
     const call = '{:process 0, :type :invoke, :f :write, :value 1}';
-    expect(judge([call, '#_1 '.repeat(30_000)]).operations).toBe(1);
+    expect(check([call, '#_1 '.repeat(30_000)]).operations).toBe(1);
   });
 
-  it('must not answer about another key', () => {
+  it('must not have a response for another key', () => {
     const event = (type: string, key: number): string =>
       `{:process 0, :type :${type}, :f :read, :value [${key} nil]}`;
-    expect(() => judge([event('invoke', 1), event('ok', 2)])).toThrow(
-      'line 2: expected an answer about key 1, found',
+    expect(() => check([event('invoke', 1), event('ok', 2)])).toThrow(
+      'line 2: expected a response for key 1, found',
     );
   });
 
-  it('keep integers apart that no double holds', () => {
+  it('distinguish integers that a double cannot represent', () => {
     const lines = (read: string): string[] => [
       '{:process 0, :type :invoke, :f :write, :value 12345678901234567890}',
       '{:process 0, :type :ok, :f :write, :value 12345678901234567890}',
       '{:process 0, :type :invoke, :f :read}',
       `{:process 0, :type :ok, :f :read, :value ${read}}`,
     ];
-    expect(judge(lines('12345678901234567890N')).verdict).toBe('linearizable');
-    expect(judge(lines('12345678901234567891')).verdict).toBe('violation');
+    expect(check(lines('12345678901234567890N')).verdict).toBe('linearizable');
+    expect(check(lines('12345678901234567891')).verdict).toBe('violation');
   });
 
-  it('must say what became of a call', () => {
-    expect(() => judge(['{:process 0, :type :done, :f :read}'])).toThrow(
+  it('must give each event a type', () => {
+    expect(() => check(['{:process 0, :type :done, :f :read}'])).toThrow(
       ':type :invoke, :ok, :fail or :info, and :f, found',
     );
   });
 });
 
 describe("Porcupine's logs", () => {
-  it('may give a reason where there was no answer, and nil for a key that nobody wrote', () => {
+  it('may give a reason for a missing response, and nil for an unwritten key', () => {
     const event = (process: number, type: string, f: string, value: string): string =>
       `{:process ${process}, :type :${type}, :f :${f}, :key "0", :value ${value}}`;
     const lines = [
@@ -159,9 +161,9 @@ describe("Porcupine's logs", () => {
       event(0, 'info', 'put', ':timed-out'),
       event(1, 'invoke', 'get', 'nil'),
     ];
-    expect(judge([...lines, event(1, 'ok', 'get', '"x"')]).verdict).toBe('linearizable');
-    expect(judge([...lines, event(1, 'fail', 'get', ':refused')]).verdict).toBe('linearizable');
-    expect(judge([...lines, event(1, 'ok', 'get', '"y"')]).verdict).toBe('violation');
+    expect(check([...lines, event(1, 'ok', 'get', '"x"')]).verdict).toBe('linearizable');
+    expect(check([...lines, event(1, 'fail', 'get', ':refused')]).verdict).toBe('linearizable');
+    expect(check([...lines, event(1, 'ok', 'get', '"y"')]).verdict).toBe('violation');
   });
 });
 
@@ -184,14 +186,14 @@ it.each([
     ':invoke :f :read :value nil',
     `:ok :f :read :value ${read}`,
   ];
-  expect(judge(lines.map((event) => `{:process 0 :type ${event}}`)).verdict).toBe(verdict);
+  expect(check(lines.map((event) => `{:process 0 :type ${event}}`)).verdict).toBe(verdict);
 });
 
-/** Operations one after the other: the verb, what was asked, and what was answered if that is something else. */
+/** Builds sequential operations from a verb, a request value and an optional different response value. */
 function inTurn(...operations: readonly (readonly [string, string, string?])[]): string[] {
-  return operations.flatMap(([f, asked, answered = asked]) => [
-    `{:process 0, :type :invoke, :f :${f}, :value ${asked}}`,
-    `{:process 0, :type :ok, :f :${f}, :value ${answered}}`,
+  return operations.flatMap(([f, request, response = request]) => [
+    `{:process 0, :type :invoke, :f :${f}, :value ${request}}`,
+    `{:process 0, :type :ok, :f :${f}, :value ${response}}`,
   ]);
 }
 
@@ -204,7 +206,7 @@ describe.each([
   ['{1 2}', '{"1" 2}'],
 ])('%s and %s', (a, b) => {
   const verdictsOf = (history: (other: string) => string[]): string[] =>
-    [a, b].map((other) => judge(history(other)).verdict);
+    [a, b].map((other) => check(history(other)).verdict);
 
   it('are two keys', () => {
     const keyed = (type: string, f: string, key: string, value: string): string =>
@@ -239,38 +241,38 @@ it('1 and "1" are two keys in JSON, too', () => {
     ['"write", "value": [1, 5]', `"read", "value": [${key}, null]`].flatMap((rest) =>
       ['invoke', 'ok'].map((type) => `{"process": 0, "type": "${type}", "f": ${rest}}`),
     );
-  expect(['1', '"1"'].map((key) => judge(lines(key)).verdict)).toEqual(['violation', 'linearizable']);
+  expect(['1', '"1"'].map((key) => check(lines(key)).verdict)).toEqual(['violation', 'linearizable']);
 });
 
 it('a set in a queue is the same in any order', () => {
-  expect(judge(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('linearizable');
+  expect(check(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('linearizable');
 });
 
-describe('an answer that names another value than its call', () => {
+describe('a response with a different value than its call', () => {
   it.each([
     ['write', '1', '2', 'read', '2', '1'],
     ['write', 'nil', '2', 'read', '2', '1'],
     ['cas', '[nil 1]', '[nil 2]', 'read', '2', '1'],
     ['enqueue', '1', '2', 'dequeue', '2', '1'],
     ['add', '1', '2', 'read', '#{2}', '#{1}'],
-    // These name none.
+    // These responses carry no value.
     ['write', '1', 'nil', 'read', '1', 'nil'],
     ['enqueue', '1', 'true', 'dequeue', '1', 'true'],
-  ])('counts, as for Knossos: %s %s, answered %s', (f, asked, answered, look, right, wrong) => {
+  ])('takes precedence, as in Knossos: %s %s, returned %s', (f, request, response, look, right, wrong) => {
     const verdicts = [right, wrong].map(
-      (seen) => judge(inTurn([f, asked, answered], [look, 'nil', seen])).verdict,
+      (seen) => check(inTurn([f, request, response], [look, 'nil', seen])).verdict,
     );
     expect(verdicts).toEqual(['linearizable', 'violation']);
   });
 
   it('must be about the same object', () => {
-    expect(() => judge(inTurn(['acquire', '[1 nil]', '[2 nil]']))).toThrow(
-      'line 2: expected an answer about key 1',
+    expect(() => check(inTurn(['acquire', '[1 nil]', '[2 nil]']))).toThrow(
+      'line 2: expected a response for key 1',
     );
   });
 });
 
-it('processes may have names; who only tells what it does is no client', () => {
+it('processes may have names, and one that only logs :info is not a client', () => {
   const lines = [
     '{:process :a, :type :invoke, :f :write, :value 1}',
     '{:process :clocks, :type :info, :f :bump}',
@@ -278,11 +280,11 @@ it('processes may have names; who only tells what it does is no client', () => {
     '{:process :a, :type :ok, :f :write, :value 1}',
     '{:process "b", :type :ok, :f :read, :value 2}',
   ];
-  const { operations, violations } = judgeRecorded(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
+  const { operations, violations } = checkParsedHistory(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
   expect([operations, violations[0]?.message]).toEqual([2, expect.stringContaining('by process "b"')]);
 });
 
-it('lists that grow are read as they were written', () => {
+it('growing lists are parsed correctly', () => {
   const lists = ['1 2', '1 2', '1 23', '1 2 3', '1', '1 2 3 4', '1 2 3,5', '1 2 :a', '12', '1 2', ''];
   const found: unknown[] = [];
   visitEdn(lists.map((list) => `{:a [:r "x" [${list}]]}`).join('\n'), (value) => found.push(value));
@@ -291,10 +293,10 @@ it('lists that grow are read as they were written', () => {
   expect(found).toEqual(lists.map((list) => new Map([[':a', [':r', { text: 'x' }, itemsOf(list)]]])));
 });
 
-it('a long fork is looked for in time that grows with the reads', () => {
+it('the long fork check scales linearly with the number of reads', () => {
   const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
-  expect(judge(lines).verdict).toBe('linearizable');
-  // It took 30 s when each read copied all before it.
+  expect(check(lines).verdict).toBe('linearizable');
+  // This took 30 s when each read copied all earlier reads.
   expect(process.cpuUsage(start).user).toBeLessThan(6e6);
 }, 60_000);

@@ -31,7 +31,7 @@ const plainFail =
   '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"fail","request":{"kind":"compact","revision":1}}';
 
 describe('histories as JSON lines', () => {
-  it('read as they were written', () => {
+  it('round-trip', () => {
     const persisted = [{ request: { kind: 'put', key: 'k', value: 'v' }, revision: 2 } as const];
     for (let seed = 1; seed <= 5; seed++) {
       const { watches } = watchedHistory(seed);
@@ -43,9 +43,9 @@ describe('histories as JSON lines', () => {
   });
 
   it.each([
-    ['{', 'line 2: expected a whole JSON object, found one that breaks off: "{"'],
+    ['{', 'line 2: expected a whole JSON object, found a truncated one: "{"'],
     ['[1,2]', 'line 2: expected a JSON object, found [1,2]'],
-    ['\uFFFD\0', 'line 2: expected a JSON object, found bytes that are no text'],
+    ['\uFFFD\0', 'line 2: expected a JSON object, found binary data'],
     [
       '{"type":"opration"}',
       'line 2: expected field type to be one of history, operation, watch, persisted, found "opration"',
@@ -72,7 +72,7 @@ describe('histories as JSON lines', () => {
     ],
     [
       '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"ok","request":{"kind":"compact","revision":1},"response":{"kind":"put"}}',
-      'field response to be an answer to a compact',
+      'field response to be a response to a compact',
     ],
     [
       '{"type":"watch","id":1,"call":[1,1],"request":{"key":"a"},"responses":[{"kind":"events","revision":1,"at":[1,1],"events":[{"type":"put"}]}]}',
@@ -80,11 +80,11 @@ describe('histories as JSON lines', () => {
     ],
     [
       '{"type":"history","format":"detcd","version":9}',
-      'line 2: expected version 1 of the form, found version 9',
+      'line 2: expected version 1 of the format, found version 9',
     ],
     [
       '{"type":"history","format":"detcd","version":1}',
-      'line 2: expected the line of type history before all others, found one behind others',
+      'line 2: expected the line of type history before all others, found one after other lines',
     ],
     [
       '{"type":"history","format":"detcd","version":1,"slowPpm":-1}',
@@ -100,15 +100,15 @@ describe('histories as JSON lines', () => {
     ],
     [
       `${plainFail}\n${plainFail}`,
-      'line 3: expected field id to be its own, found 1, the id of the operation in line 2, too',
+      'line 3: expected field id to be unique, found 1, the id of the operation in line 2, too',
     ],
-  ])('say where they are wrong: %s', (line, message) => {
+  ])('report the location of an error: %s', (line, message) => {
     expect(() => parseJsonLines(`{"type":"history","format":"detcd","version":1}\n${line}\n`)).toThrow(
       message,
     );
   });
 
-  it('hold the operations of single keys, there and back', () => {
+  it('convert single-key operations in both directions', () => {
     const size = { operations: 300, clients: 4, keys: 3, unknownPer1000: 50, values: 0, revisions: true };
     const history = realHistory(size, drawFrom(4)).map((operation) =>
       operation.input.kind === 'compareAndSwap' &&

@@ -6,7 +6,7 @@ import {
   parseRobustnessOperations,
   parseRobustnessWatches,
 } from '../../../sim/services/etcd/checkers/history/robustness.ts';
-import { JudgeError, judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { HistoryCheckError, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';
@@ -91,7 +91,7 @@ const texts: readonly string[] = [
 
 const odd: readonly unknown[] = [null, -1, 0.5, 1e300, '', 'odd', true, [], [1], {}, undefined];
 
-/** One value somewhere in a JSON line is another one, or is left out. */
+/** Replaces or removes one value somewhere in a JSON line. */
 function mangledJson(text: string, pick: (count: number) => number): string {
   const value: unknown = JSON.parse(text);
   const places: { readonly holder: Record<string, unknown>; readonly name: string }[] = [];
@@ -126,19 +126,19 @@ function mangled(text: string, pick: (count: number) => number): string {
 }
 
 describe('a mangled history', () => {
-  it('is judged, or refused with a sentence that names the line', () => {
+  it('is checked, or rejected with a message that names the line', () => {
     let refused = 0;
     const numRuns = runs(400, 40_000);
     fc.assert(
       fc.property(fc.nat(texts.length - 1), fc.integer({ min: 1, max: 1_000_000 }), (which, seed) => {
         const text = mangled(texts[which] as string, drawFrom(seed));
         try {
-          const { verdict } = judgeRecorded(parseRecorded(text), { stepsMax: 10_000 });
+          const { verdict } = checkParsedHistory(parseRecorded(text), { stepsMax: 10_000 });
           expect(['linearizable', 'violation', 'unknown']).toContain(verdict);
         } catch (error) {
-          if (!(error instanceof HistoryFormatError || error instanceof JudgeError)) throw error;
-          // Nothing may be left of it.
-          const where = error instanceof JudgeError ? /^/ : /^line \d+: /;
+          if (!(error instanceof HistoryFormatError || error instanceof HistoryCheckError)) throw error;
+          // Mangling may leave an empty history, which has no line to name.
+          const where = error instanceof HistoryCheckError ? /^/ : /^line \d+: /;
           expect(error.message).toMatch(where);
           expect(error.message).toMatch(/expected .+, found .+/s);
           expect(error.message.length).toBeLessThan(600);
@@ -150,7 +150,7 @@ describe('a mangled history', () => {
     expect(refused).toBeGreaterThan(numRuns / 10);
   });
 
-  it('of a robustness report is read, or refused with a sentence that names the line', () => {
+  it('of a robustness report is read, or rejected with a message that names the line', () => {
     const reports: readonly (readonly [(text: string) => unknown, string])[] = [
       [
         parseRobustnessOperations,

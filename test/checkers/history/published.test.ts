@@ -1,15 +1,15 @@
 /**
- * Histories that elle-cli is tested with, and what Elle, Knossos and Jepsen's own checkers say of them. Each line is an operation from its call to its
- * answer, unless it says `invoke`.
+ * elle-cli's test histories, with the verdicts of Elle, Knossos and Jepsen's own checkers. Each line is a
+ * whole operation unless it contains `invoke`.
  */
 import { expect, it } from 'vitest';
-import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { type HistoryCheckOptions, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 
 type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
 
 const lists: readonly Example[] = [
   ['appends only', true, '0 ok [:append 1 1]', '0 ok [:append 1 2]'],
-  ['a read without an answer', true, '0 ok [:append 1 1]', '0 info [:r 1 nil]'],
+  ['a read without a response', true, '0 ok [:append 1 1]', '0 info [:r 1 nil]'],
   ['nothing there', true, '0 ok [:r 1 []]'],
   ['three processes', true, '0 ok [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1 2]]'],
   [
@@ -60,7 +60,7 @@ const lists: readonly Example[] = [
   ['its own append is missing', false, '0 ok [:append 1 1]', '1 ok [:append 1 2] [:r 1 [1]]'],
 ];
 const registers: readonly Example[] = [
-  ['a value that nobody wrote', true, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
+  ['a value that was never written', true, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
   ['its own write', true, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:r :x 1]'],
   ['the last write', true, '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 2]'],
   ['nothing', true, '0 ok [:r :x nil]'],
@@ -72,7 +72,7 @@ const registers: readonly Example[] = [
     '2 ok [:r :x 5]',
   ],
   [
-    'reads without an answer',
+    'reads without a response',
     true,
     '0 ok [:w :x 1]',
     '1 info [:r :x 1]',
@@ -86,7 +86,7 @@ const registers: readonly Example[] = [
   ['G-single', false, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:w :y 1]', '2 ok [:r :y 1] [:r :x nil]'],
   ['G2', false, '0 ok [:r :x nil] [:w :y 1]', '1 ok [:r :y nil] [:w :x 1]'],
   [
-    'behind a value that nobody wrote',
+    'after a value that was never written',
     false,
     '0 ok [:r :y 1] [:w :x 1] [:w :y 2]',
     '0 ok [:r :x 1] [:r :y 1]',
@@ -96,7 +96,7 @@ const registers: readonly Example[] = [
 
 const event = (process: string, type: string, verb: string, value: string): string =>
   `{:process ${process}, :type :${type}, ${verb === '' ? '' : `:f :${verb}, `}:value ${value}}`;
-const judged = (text: string): string => judgeRecorded(parseRecorded(text), { stepsMax: 10_000 }).verdict;
+const verdictOf = (text: string): string => checkParsedHistory(parseRecorded(text), { stepsMax: 10_000 }).verdict;
 
 const examples = [...lists, ...registers].map(([name, isRight, ...events]) => ({ name, isRight, events }));
 
@@ -110,7 +110,7 @@ function textOf(events: readonly string[]): string {
 }
 
 it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
-  expect(judged(textOf(events))).toBe(isRight ? 'linearizable' : 'violation');
+  expect(verdictOf(textOf(events))).toBe(isRight ? 'linearizable' : 'violation');
 });
 
 const [linearizable, sequential, wfr] = [
@@ -120,7 +120,7 @@ const [linearizable, sequential, wfr] = [
 ] as const;
 const weakest = { model: 'read-uncommitted' };
 
-it.for<readonly [options: Partial<JudgeOptions>, told: string, ...events: readonly string[]]>([
+it.for<readonly [options: Partial<HistoryCheckOptions>, expected: string, ...events: readonly string[]]>([
   [linearizable, '', '0 ok [:w :x 1]', '1 ok [:r :x 1]'],
   [linearizable, '', '0 ok [:w :x 1]', '0 ok [:r :x 2]'],
   [linearizable, '', '0 ok [:w :x 1]', '1 info [:r :x 1]', '2 info [:r :x 1]', '3 invoke [:r :x 2]'],
@@ -152,16 +152,16 @@ it.for<readonly [options: Partial<JudgeOptions>, told: string, ...events: readon
     '0 ok [:r :y 1] [:w :x 1] [:w :y 2]',
     '0 ok [:r :x 1] [:r :y 1]',
   ],
-])('with what is assumed of keys, %j: %s %s %s', ([options, told, ...events]) => {
-  const { violations } = judgeRecorded(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
+])('with an assumed key order, %j: %s %s %s', ([options, reported, ...events]) => {
+  const { violations } = checkParsedHistory(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
   expect(violations.slice(0, 1).map(({ message }) => message)).toEqual(
-    told === '' ? [] : [expect.stringContaining(told)],
+    reported === '' ? [] : [expect.stringContaining(reported)],
   );
 });
 
-const whole = (verb: string, process: number, asked: string, answer = asked): string[] => [
-  event(String(process), 'invoke', verb, asked),
-  event(String(process), 'ok', verb, answer),
+const whole = (verb: string, process: number, request: string, response = request): string[] => [
+  event(String(process), 'invoke', verb, request),
+  event(String(process), 'ok', verb, response),
 ];
 const parts = [0, 1, 2, 3].flatMap((part) => whole('add', 0, `[0 "0_${part}"]`));
 const tables = '[[:r 0 nil] [:r 1 nil] [:r 2 nil]]';
@@ -251,6 +251,6 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   ['counter-bounds', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
 ])('%s: %s, %j', (model, verdict, text) => {
-  const found = judgeRecorded(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
+  const found = checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
   expect([found.model, found.verdict]).toEqual([model, verdict]);
 });

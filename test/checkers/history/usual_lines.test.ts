@@ -22,14 +22,14 @@ const lines = writeJsonLines({ operations, watches: [] })
     line.replace(',"call"', ',"client":"c1","call"').replace('}}\n', ',"term":2}}\n'),
   ]);
 
-/** No line that begins with a space is a usual one. */
+/** A leading space disables the fast path. */
 const ordinarily = (line: string): unknown => parseJsonLines(` ${line}`).operations[0];
 
-it('the short way reads what the ordinary way reads', () => {
+it('the fast path parses lines like the general parser', () => {
   expect(lines.map((line) => usualOperation(line, 0))).toEqual(lines.map(ordinarily));
 });
 
-it('of a line with a letter more it reads the same, or nothing', () => {
+it('with one extra character in a line, the fast path agrees or declines', () => {
   const letters = fc.constantFrom('0', '9', '\\', '"', 'é', '\t', 'x');
   fc.assert(
     fc.property(fc.constantFrom(...lines), fc.nat(), letters, (line, place, letter) => {

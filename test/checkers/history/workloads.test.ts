@@ -1,23 +1,23 @@
 import { describe, expect, it } from 'vitest';
 import { isolation, type JepsenHistory, modelsOf } from '../../../sim/checkers/history/jepsen.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { expectAgreement, type Sample } from '../objects/definition.ts';
 
-const judged = (text: string, model?: string): readonly [string, string] => {
+const check = (text: string, model?: string): readonly [string, string] => {
   const options = { stepsMax: 10_000, ...(model === undefined ? {} : { model }) };
-  const judgement = judgeRecorded(parseRecorded(text), options);
-  return [judgement.model, judgement.verdict];
+  const result = checkParsedHistory(parseRecorded(text), options);
+  return [result.model, result.verdict];
 };
 
-/** `0 ok read 3` for a call and its answer; `0 invoke read nil` where others come between. */
+/** `0 ok read 3` is a call and its response. Use `0 invoke read nil` if other events come in between. */
 const ednOf = (events: readonly string[]): string =>
   events
     .flatMap((event) => {
       const [, process, type, verb, value = 'nil'] = /^(\d+) (\w+) (\S+) ?(.*)$/.exec(event) ?? [];
-      const map = (own: string, said: string): string =>
-        `{:process ${process}, :type :${own}, :f :${verb}, :value ${said === '' ? 'nil' : said}}`;
+      const map = (own: string, reported: string): string =>
+        `{:process ${process}, :type :${own}, :f :${verb}, :value ${reported === '' ? 'nil' : reported}}`;
       return type === 'done' ? [map('invoke', value), map('ok', value)] : [map(type as string, value)];
     })
     .join('\n');
@@ -45,21 +45,21 @@ describe('a history of', () => {
       ['0 done txn [[:append 1 2]]', '0 done txn [[:r 1 [2]]]'],
       '0 done txn [[:r 1 []]]',
     ],
-    // Values that come again.
+    // Repeated values.
     [
       'multi-register',
       ['0 done txn [[:w x 1]]', '0 done txn [[:w x 2]]', '0 done txn [[:w x 1]]', '1 done txn [[:r x 1]]'],
       '1 done txn [[:r x 2]]',
     ],
     ['bank', ['0 done read {0 5, 1 0}'], '0 done read {0 5, 1 nil}'],
-    // Tried again after it had failed: that was no write.
+    // Retried after a failure. The failed attempt was not a write.
     [
       'strict-serializable',
       ['0 invoke txn [[:w 1 2]]', '0 fail txn [[:w 1 2]]', '0 done txn [[:w 1 2]]', '0 done txn [[:r 1 2]]'],
       '0 done txn [[:r 1 nil]]',
     ],
     ['strict-serializable', ['0 done txn [[:w 1 2]]', '0 done txn [[:r 1 2]]'], '0 done txn [[:r 1 nil]]'],
-    // A register that began at 0, while somebody was writing already.
+    // A register that started at 0, read during the first write.
     [
       'registers',
       ['0 invoke write 1', '1 invoke read', '1 ok read 0', '0 ok write 1', '1 done write 0', '1 done read 0'],
@@ -81,7 +81,7 @@ describe('a history of', () => {
     ['total-queue', ['0 done enqueue 1', '0 invoke drain', '0 ok drain [1]'], '0 done enqueue 2'],
     ['total-queue', ['0 done enqueue 1', '0 invoke drain', '0 ok drain [1]'], '0 done enqueue 1'],
     ['set', ['0 done add 1', '0 invoke read', '0 ok read #{1}'], '0 done read #{}'],
-    // Nobody was told that it is there, but somebody saw it.
+    // The add was not acknowledged, but a read saw the element.
     ['set', ['0 invoke add 1', '0 info add 1', '1 done read #{1}'], '1 invoke read\n1 ok read #{}'],
     ['set', ['0 done broadcast 1', '0 invoke read', '0 ok read [1]'], '0 done read [1 1]'],
     [
@@ -137,7 +137,7 @@ describe('a history of', () => {
     ['counter-bounds', ['0 invoke add 5', '0 fail add 5', '0 done read 0'], '0 done read 5'],
     ['counter-bounds', ['0 done add 1', '0 done read 1'], '0 done read "1"'],
     ['set', ['0 done add 1', '0 done final-read #{1}'], '0 done final-read #{}'],
-    // A version counts writes, also those without an answer.
+    // A version counts writes, including those without a response.
     [
       'registers',
       ['0 invoke write [7 [nil 1]]', '0 info write', '1 invoke write [7 [nil 2]]', '1 ok write [7 [2 2]]'],
@@ -175,7 +175,7 @@ describe('a history of', () => {
       ],
       '0 invoke read [1 nil]\n0 ok read [1 #{3}]',
     ],
-    // Maelstrom names partitions by texts.
+    // Maelstrom names partitions with strings.
     [
       'kafka',
       ['0 done send [[:send "7" [0 1]]]', '1 done poll [[:poll {"7" [[0 1]]}]]'],
@@ -196,38 +196,38 @@ describe('a history of', () => {
       ],
       '1 invoke watch\n1 fail watch nil, :error [:nonmonotonic-watch "2 after 2"]',
     ],
-  ])('%s is told from others, and judged: %j', (model, right, lie) => {
-    expect(judged(ednOf(right))).toEqual([model, 'linearizable']);
-    expect(judged(ednOf([...right, ...lie.split('\n')]))).toEqual([model, 'violation']);
+  ])('%s is detected and checked: %j', (model, right, wrong) => {
+    expect(check(ednOf(right))).toEqual([model, 'linearizable']);
+    expect(check(ednOf([...right, ...wrong.split('\n')]))).toEqual([model, 'violation']);
   });
 
-  it('a watch may be longer than a list of arguments', () => {
+  it('a watch may have more events than a function can take arguments', () => {
     const log = `{:revision 2, :log [${'1 '.repeat(130_000)}]}`;
-    expect(judged(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'linearizable']);
+    expect(check(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'linearizable']);
   });
 
-  it('a counter is held to its bounds, as Jepsen does, and to an order if that is asked for', () => {
+  it('a counter is checked against bounds, as in Jepsen, and for linearizability on request', () => {
     const back = ednOf(['0 invoke add 1', '1 done read 1', '1 done read 0', '0 ok add 1']);
-    expect(judged(back)).toEqual(['counter-bounds', 'linearizable']);
-    expect(judged(back, 'counter')).toEqual(['counter', 'violation']);
+    expect(check(back)).toEqual(['counter-bounds', 'linearizable']);
+    expect(check(back, 'counter')).toEqual(['counter', 'violation']);
   });
 
-  it('a bank blames the read that differs from most, also if it is the first', () => {
+  it('a bank blames the read that differs from the majority, even if it is the first', () => {
     const text = ednOf(['0 done read {0 4, 1 5}', '1 done read {0 5, 1 5}', '2 done read {0 3, 1 7}']);
-    const { violations } = judgeRecorded(parseRecorded(text), { stepsMax: 1 });
+    const { violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 1 });
     expect(violations.map(({ message }) => message)).toEqual([expect.stringContaining('9 in all, not 10')]);
   });
 
-  it('queues may be held to more than they are by themselves, and to nothing else', () => {
+  it('queues accept stricter queue models, but no unrelated ones', () => {
     const queue = ednOf(['0 done enqueue 1', '0 done enqueue 2', '0 invoke dequeue', '0 ok dequeue 2']);
-    expect(judged(queue, 'fifo-queue')).toEqual(['fifo-queue', 'violation']);
-    expect(() => judged(queue, 'stack')).toThrow(
-      "Jepsen's EDN can only be judged as unordered-queue or fifo-queue or",
+    expect(check(queue, 'fifo-queue')).toEqual(['fifo-queue', 'violation']);
+    expect(() => check(queue, 'stack')).toThrow(
+      "Jepsen's EDN can only be checked as unordered-queue or fifo-queue or",
     );
-    expect(() => judged(ednOf(['0 done enqueue 1', '0 done acquire']))).toThrow(
+    expect(() => check(ednOf(['0 done enqueue 1', '0 done acquire']))).toThrow(
       'line 3: expected operations of one workload',
     );
-    expect(() => judged(ednOf(['0 done fly 1']))).toThrow('line 1: expected :f of a known workload');
+    expect(() => check(ednOf(['0 done fly 1']))).toThrow('line 1: expected :f of a known workload');
   });
 });
 
@@ -248,43 +248,43 @@ describe("Maelstrom's counters", () => {
       .flat()
       .join('\n');
 
-  it('are right in the end: what was read before may be old', () => {
-    expect(judged(text(3))).toEqual(['eventual-counter', 'linearizable']);
-    expect(judged(text(2))[1]).toBe('linearizable');
-    expect(judged(text(1))[1]).toBe('violation');
+  it('must be correct at the end, while earlier reads may be stale', () => {
+    expect(check(text(3))).toEqual(['eventual-counter', 'linearizable']);
+    expect(check(text(2))[1]).toBe('linearizable');
+    expect(check(text(1))[1]).toBe('violation');
   });
 
-  it('are judged by the last read of each process where none is called final', () => {
+  it('are checked by the last read of each process if no read is marked final', () => {
     const lost = Array.from({ length: 20 }, (_, at) => [
       `${at + 1} invoke add 2`,
       `${at + 1} info add 2`,
     ]).flat();
     const ending = (last: number): string =>
       ednOf([...lost, '0 done add 2', '0 done read 0', `0 done read ${last}`]);
-    expect(judged(ending(8), 'eventual-counter')[1]).toBe('linearizable');
-    expect(judged(ending(7), 'eventual-counter')[1]).toBe('violation');
+    expect(check(ending(8), 'eventual-counter')[1]).toBe('linearizable');
+    expect(check(ending(7), 'eventual-counter')[1]).toBe('violation');
   });
 });
 
-it('a register may have begun with nothing or with 0, whichever explains what was seen, as the definition says', () => {
-  type Ask = readonly [verb: string, ...rest: readonly number[]];
-  /** Until somebody looks nobody knows. */
+it('a register may start as nil or 0, whichever explains the reads, in agreement with the definition', () => {
+  type RegisterCall = readonly [verb: string, ...rest: readonly number[]];
+  /** The initial value is undetermined until it is first observed. */
   const unseen = -1;
-  const sample: Sample<number | null, Ask, number | boolean | null> = {
+  const sample: Sample<number | null, RegisterCall, number | boolean | null> = {
     initial: unseen,
-    answers: (held, [verb, old = 0, next = old]) => {
+    transitions: (held, [verb, old = 0, next = old]) => {
       if (verb === 'write') return [[null, old]];
       const possible = held === unseen ? [null, 0] : [held];
       if (verb === 'read') return possible.map((each) => [each, each] as const);
       return possible.includes(old) ? [[true, next]] : [];
     },
-    inputs: (draw) => [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as Ask,
-    lie: ({ input }, draw) =>
+    inputs: (draw) => [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as RegisterCall,
+    corrupt: ({ input }, draw) =>
       input[0] === 'read' ? { output: [null, 0, 1][draw(3)] as number | null } : { callNs: 0, returnNs: 9 },
   };
-  const line = (type: string, at: number, [verb, ...rest]: Ask, value: number | boolean | null): string => {
-    const asked = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
-    return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : asked}}`;
+  const line = (type: string, at: number, [verb, ...rest]: RegisterCall, value: number | boolean | null): string => {
+    const argument = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
+    return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : argument}}`;
   };
   expectAgreement(
     sample,
@@ -294,16 +294,16 @@ it('a register may have begun with nothing or with 0, whichever explains what wa
         ...(output === undefined ? [] : [{ ns: returnNs, order: 1, text: line('ok', at, input, output) }]),
       ]);
       events.sort((a, b) => a.ns - b.ns || a.order - b.order);
-      // Somebody writes from the beginning on, and nobody ever sees it.
+      // A write that is pending from the start and is never observed.
       const first = line('invoke', 99, ['write', 9], null);
-      return judged([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'linearizable';
+      return check([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'linearizable';
     },
     runs(300, 30_000),
   );
 });
 
-describe('without a common time', () => {
-  /** Each process counts its own. */
+describe('without a common clock', () => {
+  /** Each process numbers its own events. */
   const text = (...events: readonly (readonly [process: number, verb: string, value: string])[]): string => {
     const counts = new Map<number, number>();
     return events
@@ -319,29 +319,29 @@ describe('without a common time', () => {
       .join('\n');
   };
 
-  it('only the order of each process counts', () => {
-    expect(judged(text([1, 'write', '5'], [2, 'read', 'nil'], [2, 'read', '5']))[1]).toBe('linearizable');
-    expect(judged(text([1, 'write', '5'], [2, 'read', '5'], [2, 'read', 'nil']))[1]).toBe('violation');
-    expect(judged(text([1, 'acquire', 'nil'], [2, 'acquire', 'nil'], [1, 'release', 'nil']))[1]).toBe(
+  it('only the order within each process counts', () => {
+    expect(check(text([1, 'write', '5'], [2, 'read', 'nil'], [2, 'read', '5']))[1]).toBe('linearizable');
+    expect(check(text([1, 'write', '5'], [2, 'read', '5'], [2, 'read', 'nil']))[1]).toBe('violation');
+    expect(check(text([1, 'acquire', 'nil'], [2, 'acquire', 'nil'], [1, 'release', 'nil']))[1]).toBe(
       'linearizable',
     );
-    expect(judged(text([1, 'add', '1'], [2, 'read', '#{}']))[1]).toBe('unknown');
+    expect(check(text([1, 'add', '1'], [2, 'read', '#{}']))[1]).toBe('unknown');
   });
 
-  it('registers have to fit together', () => {
-    // Each alone would do: x was written behind its read, and so was y.
+  it('all registers must fit one order', () => {
+    // Each key alone is valid, with its write ordered after the other process's read.
     const crossed = [
       [1, 'write', '[x 1]'],
       [1, 'read', '[y nil]'],
       [2, 'write', '[y 1]'],
       [2, 'read', '[x nil]'],
     ] as const;
-    expect(judged(text(...crossed))[1]).toBe('violation');
-    expect(judged(text(...crossed.slice(0, 3), [2, 'read', '[x 1]']))[1]).toBe('linearizable');
+    expect(check(text(...crossed))[1]).toBe('violation');
+    expect(check(text(...crossed.slice(0, 3), [2, 'read', '[x 1]']))[1]).toBe('linearizable');
   });
 });
 
-describe('odd values', () => {
+describe('unusual values', () => {
   const values = [
     'nil 1 "a" :a [] [1 2] [a nil] #{1} {} {0 1} true -3 2.5 [[]] [[nil]] [1]'.split(' '),
     ['{:revision nil, :log 4}', '{:from 0}', '[[:r 1 nil]]', '[[:append 1 2]]', '[[:write x 1] [:read y 0]]'],
@@ -359,7 +359,7 @@ describe('odd values', () => {
     ['write', 'watch'],
   ];
 
-  it('are judged, or refused with a sentence', () => {
+  it('are checked, or rejected with a message', () => {
     for (let seed = 1; seed <= runs(300, 30_000); seed++) {
       const draw = drawFrom(seed);
       const pick = <Item>(items: readonly Item[]): Item => items[draw(items.length)] as Item;
@@ -374,9 +374,9 @@ describe('odd values', () => {
       try {
         const { jepsen } = parseRecorded(text) as { readonly jepsen: JepsenHistory };
         const model = pick(modelsOf(jepsen));
-        judged(text, model === isolation ? 'serializable' : model);
+        check(text, model === isolation ? 'serializable' : model);
       } catch (error) {
-        expect((error as Error).name, text).toMatch(/^(?:HistoryFormat|Judge)Error$/);
+        expect((error as Error).name, text).toMatch(/^(?:HistoryFormat|HistoryCheck)Error$/);
       }
     }
   });
@@ -417,8 +417,8 @@ describe('all forms of the same history', () => {
     ['JSON lines', (read: number) => json(read).join('\n')],
     ['indented JSON', (read: number) => JSON.stringify(JSON.parse(`[${json(read).join()}]`), null, 2)],
   ])('are read: %s', (_name, written) => {
-    expect(judged(written(1))).toEqual(['registers', 'linearizable']);
-    expect(judged(written(2))).toEqual(['registers', 'violation']);
+    expect(check(written(1))).toEqual(['registers', 'linearizable']);
+    expect(check(written(2))).toEqual(['registers', 'violation']);
   });
 });
 
@@ -426,7 +426,7 @@ describe('examples of elle-cli', () => {
   const txn = (process: number, index: number, steps: string): string =>
     `{ :process ${process}, :index ${index}, :type :invoke, :f :txn :value [[:r x]] }
      { :process ${process}, :index ${index + 1}, :type :ok, :f :txn :value [${steps}] }`;
-  /** Each process counts by itself: nothing is said of the time between them. */
+  /** Each process numbers its own events, so there is no order across processes. */
   const counted = (first: number, second: number): string =>
     [
       txn(1, 1, '[:r x nil]'),
@@ -438,24 +438,24 @@ describe('examples of elle-cli', () => {
     ].join('\n');
 
   it('get their published verdicts', () => {
-    expect(judged(`; P1 and P2\n${counted(100, 200)}`)).toEqual([
+    expect(check(`; P1 and P2\n${counted(100, 200)}`)).toEqual([
       'strong-session-serializable',
       'linearizable',
     ]);
-    expect(judged(counted(200, 100))[1]).toBe('violation');
+    expect(check(counted(200, 100))[1]).toBe('violation');
     const register = [
       '[{"type":"invoke","f":"txn","value":[["w","x",2]],"process":0,"index":1}',
       '{"type":"ok","f":"txn","value":[["w","x",2]],"process":0,"index":2}',
       '{"type":"invoke","f":"txn","value":[["r","x",null]],"process":0,"index":3}',
       '{"type":"ok","f":"txn","value":[["r","x",3]],"process":0,"index":4}]',
     ];
-    expect(judged(register.join(',\n'))).toEqual(['strict-serializable', 'linearizable']);
+    expect(check(register.join(',\n'))).toEqual(['strict-serializable', 'linearizable']);
   });
 });
 
-it("violations are told in the history's own words", () => {
+it("violations are reported in the history's own notation", () => {
   const text = ednOf(['0 done write 1', '3 done cas [nil 3]']);
-  const [violation] = judgeRecorded(parseRecorded(text), { stepsMax: 1000 }).violations;
+  const [violation] = checkParsedHistory(parseRecorded(text), { stepsMax: 1000 }).violations;
   expect(violation?.message).toContain(':cas [nil 3] by process 3');
   expect(violation?.details.map((line) => line.message).join('\n')).toContain(
     ':write 1 by process 0, from line 1 to line 2',

@@ -1,6 +1,7 @@
 /**
- * A lease by its definition: each operation happens at some moment between its call and its answer. The lease lasts at least for its time to live from
- * the call of each grant or renewal, and once gone it stays gone. All moments and all orders are tried. Times are whole seconds.
+ * A brute-force reference for one lease. Each operation takes effect between its call and its response. The
+ * lease lasts at least its TTL from the call of each grant or renewal, and stays gone once it ends. All
+ * instants and orders are tried, in whole seconds.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
@@ -14,7 +15,7 @@ import { type EtcdOperation, type EtcdRequest, type EtcdResponse, historyOf } fr
 const [lease, ttl] = ['7', 4];
 
 interface World {
-  /** When its last grant or renewal was called; null: it is not there. */
+  /** When its last grant or renewal was called. Null if the lease does not exist. */
   readonly held: number | null;
   readonly hasKey: boolean;
   readonly revision: number;
@@ -28,10 +29,10 @@ const requests = {
   get: { kind: 'range', key: 'k' },
 } as const satisfies Record<string, EtcdRequest>;
 
-interface Told {
+interface LeaseCall {
   readonly verb: keyof typeof requests;
-  /** Null: nobody heard. */
-  readonly answer: EtcdResponse | null;
+  /** Null if no response arrived. */
+  readonly response: EtcdResponse | null;
   readonly from: number;
   readonly to: number;
 }
@@ -39,7 +40,7 @@ interface Told {
 const empty: World = { held: null, hasKey: false, revision: 1 };
 const ended = ({ hasKey, revision }: World): World => ({ ...empty, revision: revision + Number(hasKey) });
 
-function answerOf(world: World, verb: Told['verb'], from: number): readonly [EtcdResponse, World] {
+function responseOf(world: World, verb: LeaseCall['verb'], from: number): readonly [EtcdResponse, World] {
   const { held, hasKey, revision } = world;
   if (verb === 'grant')
     return [
@@ -63,24 +64,24 @@ function answerOf(world: World, verb: Told['verb'], from: number): readonly [Etc
   ];
 }
 
-/** What can have become of the world by now. */
+/** The possible states at time `now`, with and without expiry. */
 function aged(world: World, now: number): World[] {
   const age = now - (world.held ?? now);
   return age < ttl ? [world] : [world, ended(world)];
 }
 
-function canBe(left: readonly Told[], before: World, since: number): boolean {
-  const due = Math.min(...left.map(({ answer, to }) => (answer === null ? Infinity : to)));
+function canBe(left: readonly LeaseCall[], before: World, since: number): boolean {
+  const due = Math.min(...left.map(({ response, to }) => (response === null ? Infinity : to)));
   return (
     due === Infinity ||
-    left.some((told, at) =>
+    left.some((calls, at) =>
       upTo(due + 1)
-        .slice(Math.max(since, told.from))
+        .slice(Math.max(since, calls.from))
         .some((now) =>
           aged(before, now).some((world) => {
-            const [answer, next] = answerOf(world, told.verb, told.from);
+            const [response, next] = responseOf(world, calls.verb, calls.from);
             return (
-              isDeepStrictEqual(answer, told.answer ?? answer) && canBe(left.toSpliced(at, 1), next, now)
+              isDeepStrictEqual(response, calls.response ?? response) && canBe(left.toSpliced(at, 1), next, now)
             );
           }),
         ),
@@ -88,26 +89,26 @@ function canBe(left: readonly Told[], before: World, since: number): boolean {
   );
 }
 
-/** In every second history the lease goes when it likes, or comes back. */
-function smallHistory(draw: Draw): Told[] {
+/** In half of the histories the lease expires early or reappears. */
+function smallHistory(draw: Draw): LeaseCall[] {
   const verbs = ['renew', 'renew', 'put', 'put', 'get', 'get', 'revoke'] as const;
   const [count, spread] = [2 + draw(5), 1 + draw(3)];
-  const lied = draw(2) === 0 ? 1 + draw(count - 1) : -1;
+  const mutated = draw(2) === 0 ? 1 + draw(count - 1) : -1;
   let [world, now] = [empty, 2];
   return upTo(count).map((at) => {
-    const verb = at === 0 ? 'grant' : (verbs[draw(verbs.length)] as Told['verb']);
+    const verb = at === 0 ? 'grant' : (verbs[draw(verbs.length)] as LeaseCall['verb']);
     now += draw(4);
     const possible = aged(world, now);
     const honest = possible[draw(possible.length)] as World;
     const other = honest.held === null ? { ...world, held: now } : ended(world);
-    const [answer, next] = answerOf(at === lied ? other : honest, verb, now);
+    const [response, next] = responseOf(at === mutated ? other : honest, verb, now);
     const isLost = at > 0 && draw(8) === 0;
     if (!isLost || draw(2) === 0) world = next;
-    return { verb, answer: isLost ? null : answer, from: now - draw(spread), to: now + draw(spread) };
+    return { verb, response: isLost ? null : response, from: now - draw(spread), to: now + draw(spread) };
   });
 }
 
-function operationOf({ verb, answer, from, to }: Told, id: number): EtcdOperation {
+function operationOf({ verb, response, from, to }: LeaseCall, id: number): EtcdOperation {
   const times = {
     callNs: from * nsPerSecond,
     callSequence: 0,
@@ -115,11 +116,11 @@ function operationOf({ verb, answer, from, to }: Told, id: number): EtcdOperatio
     returnSequence: 1,
   };
   const outcome =
-    answer === null ? ({ status: 'unknown' } as const) : ({ status: 'ok', output: answer } as const);
+    response === null ? ({ status: 'unknown' } as const) : ({ status: 'ok', output: response } as const);
   return { id, process: id, input: requests[verb], ...times, outcome };
 }
 
-it('small histories of a lease are judged as the definition says', () => {
+it('the lease checks agree with the definition on small histories', () => {
   expectSame(runs(200, 4000), (draw) => {
     const history = smallHistory(draw);
     const operations = history.map(operationOf);

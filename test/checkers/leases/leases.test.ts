@@ -53,35 +53,38 @@ const attach = (from: number, found: boolean): EtcdOperation =>
 const revoke = (from: number): EtcdOperation =>
   operation(from, from + 1, { kind: 'leaseRevoke', lease: '7' }, { kind: 'leaseRevoke', revision: 3 });
 
-const judge = (operations: EtcdOperation[], clockErrorNs = 0, graceNs = 2 * nsPerSecond): string[] =>
+const check = (operations: EtcdOperation[], clockErrorNs = 0, graceNs = 2 * nsPerSecond): string[] =>
   checkLeases({ operations }, { clockErrorNs, graceNs }).violations.map(({ guarantee }) => guarantee);
 
 describe('leases', () => {
-  it('run out after their time to live, not before, whatever the clocks are declared to do', () => {
-    expect(judge([grant, attach(5, true), attach(12, false)])).toEqual([]);
-    expect(judge([grant, attach(5, false)])).toEqual(['notEarly']);
-    expect(judge([grant, attach(8, false)])).toEqual(['notEarly']);
-    expect(judge([grant, attach(8, false)], 2 * nsPerSecond)).toEqual([]);
-    expect(judge([grant, revoke(3), attach(5, false)])).toEqual([]);
+  it('do not expire before their TTL, apart from the declared clock error', () => {
+    expect(check([grant, attach(5, true), attach(12, false)])).toEqual([]);
+    expect(check([grant, attach(5, false)])).toEqual(['notEarly']);
+    expect(check([grant, attach(8, false)])).toEqual(['notEarly']);
+    expect(check([grant, attach(8, false)], 2 * nsPerSecond)).toEqual([]);
+    expect(check([grant, revoke(3), attach(5, false)])).toEqual([]);
   });
 
-  it('are held by a renewal that was answered, and not by one that was not', () => {
-    expect(judge([grant, renew(8, 10), attach(15, true)])).toEqual([]);
-    expect(judge([grant, renew(8, 10), attach(15, false)])).toEqual(['renewed']);
-    expect(judge([grant, renew(8, null), attach(15, false)])).toEqual([]);
+  it('are extended by an acknowledged renewal, but not by one without a response', () => {
+    expect(check([grant, renew(8, 10), attach(15, true)])).toEqual([]);
+    expect(check([grant, renew(8, 10), attach(15, false)])).toEqual(['renewed']);
+    expect(check([grant, renew(8, null), attach(15, false)])).toEqual([]);
   });
 
-  it('do not live for ever', () => {
-    expect(judge([grant, attach(12, true)])).toEqual([]);
-    expect(judge([grant, attach(14, true)])).toEqual(['notImmortal']);
-    expect(judge([grant, attach(14, true)], nsPerSecond * 5)).toEqual([]);
-    expect(judge([grant, renew(9, null), attach(14, true)])).toEqual([]);
-    expect(judge([grant, attach(14, true)], 0, Infinity)).toEqual([]);
+  it('eventually expire', () => {
+    expect(check([grant, attach(12, true)])).toEqual([]);
+    expect(check([grant, attach(14, true)])).toEqual(['notImmortal']);
+    expect(check([grant, attach(14, true)], nsPerSecond * 5)).toEqual([]);
+    expect(check([grant, renew(9, null), attach(14, true)])).toEqual([]);
+    expect(check([grant, attach(14, true)], 0, Infinity)).toEqual([]);
   });
 });
 
-/** What clients of one leader see who put a key every 300 ms and renew another lease every second, in seconds. */
-function atWork(term: number, from: number, to: number, every = 0.3): EtcdOperation[] {
+/**
+ * Operations that prove an active leader: a put every 300 ms and a renewal of another lease every second.
+ * Times are in seconds.
+ */
+function activeLeader(term: number, from: number, to: number, every = 0.3): EtcdOperation[] {
   const operations: EtcdOperation[] = [];
   for (let at = from, count = 0; at < to; at = from + ++count * every) {
     const put = operation(
@@ -104,14 +107,17 @@ const renewOther = (at: number, term: number): EtcdOperation =>
     'c3',
   );
 
-describe('the time at which a lease has to be gone', () => {
+describe('the expiry deadline of a lease', () => {
   const evident = (operations: EtcdOperation[], slowPpm = 0): string[] =>
     checkLeases({ operations }, { slowPpm }).violations.map(({ guarantee }) => guarantee);
-  /** Of a lease of 10 s that was granted at 1 s: an election and the revoke's time more. */
+  /**
+   * The lease has a 10 s TTL and was granted at 1 s. The deadline adds an election timeout and the time to
+   * revoke.
+   */
   const alive = (from: number): EtcdOperation => attach(from, true);
 
-  it('follows from a leader that was at work, and from a renewal that shows that its clock ran', () => {
-    const leader = [...atWork(1, 0, 40), renewOther(6, 1)];
+  it('follows from an active leader and a renewal that proves its lease timers ran', () => {
+    const leader = [...activeLeader(1, 0, 40), renewOther(6, 1)];
     expect(evident([grant, ...leader])).toEqual([]);
     expect(evident([grant, ...leader, alive(20)])).toEqual([]);
     expect(evident([grant, ...leader, alive(22.5)])).toEqual(['notImmortal']);
@@ -119,41 +125,41 @@ describe('the time at which a lease has to be gone', () => {
     expect(found?.message).toContain(
       'found lease 7 alive at 30 s; nothing held it after 17.01 s, and the leader of term 1 was at work for',
     );
-    // Without the renewal it is sure later, when the leader had the time to apply all that it found.
-    expect(evident([grant, ...atWork(1, 0, 40), alive(22.5)])).toEqual([]);
-    expect(evident([grant, ...atWork(1, 0, 40), alive(27)])).toEqual(['notImmortal']);
+    // Without a renewal the deadline is later, because the leader needs time to apply its log.
+    expect(evident([grant, ...activeLeader(1, 0, 40), alive(22.5)])).toEqual([]);
+    expect(evident([grant, ...activeLeader(1, 0, 40), alive(27)])).toEqual(['notImmortal']);
   });
 
-  it('is put off by whoever renews the lease, or may have', () => {
-    const leader = [...atWork(1, 0, 60), renewOther(6, 1)];
+  it('is postponed by a renewal, or a possible one', () => {
+    const leader = [...activeLeader(1, 0, 60), renewOther(6, 1)];
     expect(evident([grant, ...leader, renew(9, 10), alive(22.5)])).toEqual([]);
     expect(evident([grant, ...leader, renew(9, 10), alive(30)])).toEqual(['notImmortal']);
     expect(evident([grant, ...leader, renew(9, null), alive(30)])).toEqual([]);
-    // A renewal is itself a proof that the lease was there.
+    // A successful renewal itself proves that the lease was alive.
     expect(evident([grant, ...leader, renew(15, 10)])).toEqual([]);
     expect(evident([grant, ...leader, renew(30, 10)])).toEqual(['notImmortal']);
   });
 
-  it('is put off by a new leader', () => {
-    const leaders = [...atWork(1, 0, 15), renewOther(6, 1), ...atWork(2, 15, 60), renewOther(22, 2)];
+  it('is postponed by a new leader', () => {
+    const leaders = [...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(2, 15, 60), renewOther(22, 2)];
     expect(evident([grant, ...leaders, alive(30)])).toEqual([]);
     expect(evident([grant, ...leaders, alive(40)])).toEqual(['notImmortal']);
-    const restless = Array.from({ length: 12 }, (_, at) => atWork(at + 1, at * 5, at * 5 + 5)).flat();
+    const restless = Array.from({ length: 12 }, (_, at) => activeLeader(at + 1, at * 5, at * 5 + 5)).flat();
     expect(evident([grant, ...restless, alive(59)])).toEqual([]);
   });
 
-  it('is not known while nobody can commit, nor where no term is told', () => {
-    const asleep = [...atWork(1, 0, 15), renewOther(6, 1), ...atWork(1, 30, 32)];
+  it('is unknown while no leader can commit, or if responses carry no term', () => {
+    const asleep = [...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 32)];
     expect(evident([grant, ...asleep, alive(31)])).toEqual([]);
-    expect(evident([grant, ...atWork(1, 0, 15), renewOther(6, 1), ...atWork(1, 30, 40), alive(38)])).toEqual([
+    expect(evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 40), alive(38)])).toEqual([
       'notImmortal',
     ]);
-    expect(evident([grant, ...atWork(1, 0, 15), renewOther(6, 1), alive(40)])).toEqual([]);
-    expect(evident([grant, ...atWork(0, 0, 60), alive(50)])).toEqual([]);
+    expect(evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), alive(40)])).toEqual([]);
+    expect(evident([grant, ...activeLeader(0, 0, 60), alive(50)])).toEqual([]);
   });
 
-  it('goes by the slowest clock', () => {
-    const leader = [...atWork(1, 0, 60), renewOther(6, 1)];
+  it('assumes the slowest clock', () => {
+    const leader = [...activeLeader(1, 0, 60), renewOther(6, 1)];
     expect(evident([grant, ...leader, alive(40)], 500_000)).toEqual([]);
     expect(evident([grant, ...leader, alive(50)], 500_000)).toEqual(['notImmortal']);
     expect(evident([grant, ...leader, alive(59)], 1_000_000)).toEqual([]);
@@ -172,11 +178,11 @@ describe('sessions', () => {
   const put = (from: number, revision: number): EtcdOperation =>
     operation(from, from + 1, { kind: 'put', key: 'k', value: 'v' }, { kind: 'put', revision });
   const broken = (operations: EtcdOperation[], all = false): string[] =>
-    checkSessions(operations, all ? { isPromised: () => true } : {}).violations.map(
+    checkSessions(operations, all ? { isGuaranteed: () => true } : {}).violations.map(
       ({ guarantee }) => guarantee,
     );
 
-  it('never go back where that is promised', () => {
+  it('never go back where that is guaranteed', () => {
     expect(broken([get(0, 4), get(2, 3)])).toEqual(['monotonicReads']);
     expect(broken([get(0, 4), get(2, 3, 'c2')])).toEqual([]);
     expect(broken([get(0, 4), get(2, 3, 'c1', true)])).toEqual([]);
@@ -184,7 +190,7 @@ describe('sessions', () => {
     expect(broken([get(0, 4), get(0.5, 3)])).toEqual([]);
   });
 
-  it('may be answered from an older state by txns that ask one member only', () => {
+  it('may see an older state in txns that one member serves locally', () => {
     const txn = (from: number, revision: number, serializable: boolean): EtcdOperation =>
       operation(
         from,

@@ -9,10 +9,10 @@ const electionMs = 1000;
 const endMs = 60_000;
 const lease = '7';
 
-/** Of one lease under leaders that come and go; all as late as etcd may be. */
-interface Told {
+/** The history of one lease under changing leaders, with every step as late as etcd allows. */
+interface LeaseHistory {
   readonly operations: EtcdOperation[];
-  /** From when on nothing could have held it, and the leader of that time. */
+  /** The latest time at which the lease can be gone, and the leadership at that time. */
   readonly goneMs: number;
   readonly reign: Reign;
 }
@@ -33,7 +33,7 @@ function reignsOf(draw: Draw): Reign[] {
   return reigns;
 }
 
-function told(seed: number): Told {
+function leaseHistory(seed: number): LeaseHistory {
   const draw = drawFrom(seed);
   const operations: EtcdOperation[] = [];
   const add = (client: string, fromMs: number, input: EtcdRequest, output: EtcdResponse): void => {
@@ -51,7 +51,7 @@ function told(seed: number): Told {
   for (const reign of reigns) {
     const { term, fromMs, untilMs } = reign;
     const isThere = grantMs < untilMs && (dueMs === 0 || dueMs > fromMs);
-    // A new leader starts its time anew, and an election's more.
+    // A new leader restarts the TTL and adds an election timeout.
     if (dueMs > 0 && isThere) dueMs = fromMs + 300 + ttl * 1000 + electionMs;
     for (let ms = fromMs + 200; ms < untilMs; ms += 20 + draw(180)) {
       add('c1', ms, { kind: 'put', key: 'other', value: 'v' }, { kind: 'put', revision: 2, term });
@@ -69,14 +69,14 @@ function told(seed: number): Told {
       dueMs = Math.max(dueMs, ms + 25 + ttl * 1000);
     }
     if (dueMs > 0 && isThere) last = reign;
-    // Its revoke may have been lost once.
+    // The revoke may be lost once and retried.
     const goneMs = dueMs + 500 + 3000;
     if (dueMs > 0 && goneMs < untilMs) return { operations, goneMs, reign };
   }
   return { operations, goneMs: Math.max(dueMs, last.fromMs), reign: last };
 }
 
-function foundAt(ms: number, { operations, reign: { term } }: Told): EtcdOperation[] {
+function foundAt(ms: number, { operations, reign: { term } }: LeaseHistory): EtcdOperation[] {
   const id = operations.length + 1;
   const kvs = [{ key: 'k', value: 'v', modRevision: 2, lease }];
   return [
@@ -95,38 +95,39 @@ function foundAt(ms: number, { operations, reign: { term } }: Told): EtcdOperati
   ];
 }
 
-const judge = (operations: readonly EtcdOperation[]): string[] =>
+const check = (operations: readonly EtcdOperation[]): string[] =>
   checkLeases({ operations }, {}).violations.map(({ guarantee }) => guarantee);
 
-describe('a lease under leaders that come and go', () => {
+describe('a lease under changing leaders', () => {
   const seeds = fc.integer({ min: 1, max: 1_000_000 });
 
-  it('may be there until its leader has revoked it, however late', () => {
+  it('may exist until its leader revokes it, however late', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
-        const history = told(seed);
+        const history = leaseHistory(seed);
         const lastMs = Math.min(history.goneMs - 1, history.reign.untilMs);
-        expect(judge(history.operations)).toEqual([]);
-        expect(judge(foundAt(lastMs, history))).toEqual([]);
+        expect(check(history.operations)).toEqual([]);
+        expect(check(foundAt(lastMs, history))).toEqual([]);
       }),
       { numRuns: runs(60, 5000) },
     );
   });
 
-  it('is immortal if it is still there when a leader had time enough', () => {
-    let planted = 0;
+  it('is a violation if it still exists after a leader had enough time to revoke it', () => {
+    let injected = 0;
     fc.assert(
       fc.property(seeds, (seed) => {
-        const history = told(seed);
+        const history = leaseHistory(seed);
         const { goneMs, reign } = history;
-        // Ten answers, an old leader's end, a log to apply; then its time, an election, the grace and answers that are a second apart.
+        // Allow for ten responses, the old leader stepping down and applying the log. Then add the TTL, an
+        // election timeout, the grace period and one-second gaps between responses.
         const ripeMs = Math.max(reign.fromMs + 10_000, goneMs) + 7000 + electionMs + 8000;
         if (ripeMs > reign.untilMs - 500) return;
-        planted++;
-        expect(judge(foundAt(ripeMs, history))).toEqual(['notImmortal']);
+        injected++;
+        expect(check(foundAt(ripeMs, history))).toEqual(['notImmortal']);
       }),
       { numRuns: runs(60, 5000) },
     );
-    expect(planted).toBeGreaterThan(0);
+    expect(injected).toBeGreaterThan(0);
   });
 });

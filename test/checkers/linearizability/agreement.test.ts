@@ -12,7 +12,7 @@ import {
 import { partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../sim/checkers/linearizability/register.ts';
 import { searchRegister } from '../../../sim/checkers/linearizability/register_search.ts';
-import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { hasOrder } from './naive.ts';
@@ -78,7 +78,7 @@ function byKey(history: readonly KvOperation[]): KvOperation[][] {
   return [...partsOf(history, kvModelFor([])).values()];
 }
 
-function judgeAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): string {
+function checkAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): string {
   const [register] = registersOf(operations)?.values() ?? [];
   if (register === undefined) throw new Error('a mod revision is compared');
   const { verdict, order } = searchRegister(register, { stepsMax });
@@ -86,14 +86,17 @@ function judgeAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): s
   return verdict;
 }
 
-function judgeAsModel(operations: readonly KvOperation[]): string {
-  const { verdict, order } = judgeByModel(kvModelFor(operations))(operations, { stepsMax });
+function checkAsModel(operations: readonly KvOperation[]): string {
+  const { verdict, order } = searchByModel(kvModelFor(operations))(operations, { stepsMax });
   const [register] = registersOf(operations)?.values() ?? [];
   if (verdict === 'linearizable' && register !== undefined) expect(refute(register, order)).toBeNull();
   return verdict;
 }
 
-/** What an explanation claims, by definition: held to these operations there is no order, held to all but one there is. */
+/**
+ * Verifies that an explanation is minimal: its operations have no valid order, but do once any one is
+ * relaxed.
+ */
 function expectTrue(history: readonly KvOperation[], { key, contradiction, culprit }: Explanation): void {
   const holding = (ids: readonly number[]): KvOperation[] =>
     history
@@ -101,7 +104,7 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
       .map((operation): KvOperation => {
         const { id, input, outcome } = operation;
         const output = outcome.status === 'ok' ? outcome.output : undefined;
-        // What certainly changed nothing is no candidate for an effect.
+        // An operation that certainly changed nothing is dropped, not relaxed.
         if (!ids.includes(id) && !kvWrites(input, output))
           return { ...operation, outcome: { status: 'fail' } };
         return ids.includes(id) ? operation : { ...operation, outcome: { status: 'unknown' } };
@@ -114,7 +117,7 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
 }
 
 describe('small histories of any kind', () => {
-  it('are judged as the definition says, by both searches', () => {
+  it('get the verdict of the definition from both searches', () => {
     const seen = { linearizable: 0, violation: 0 };
     fc.assert(
       fc.property(smallHistory, (history) => {
@@ -123,22 +126,22 @@ describe('small histories of any kind', () => {
         const report = checkLinearizability(history, { stepsMax });
         expect(report.verdict).toBe(wanted);
         const keys = byKey(history);
-        const verdicts = (judge: (operations: readonly KvOperation[]) => string): string =>
-          keys.every((operations) => judge(operations) === 'linearizable') ? 'linearizable' : 'violation';
-        expect(verdicts(judgeAsRegister)).toBe(wanted);
-        expect(verdicts(judgeAsModel)).toBe(wanted);
+        const verdicts = (check: (operations: readonly KvOperation[]) => string): string =>
+          keys.every((operations) => check(operations) === 'linearizable') ? 'linearizable' : 'violation';
+        expect(verdicts(checkAsRegister)).toBe(wanted);
+        expect(verdicts(checkAsModel)).toBe(wanted);
         for (const explanation of report.explanations) expectTrue(history, explanation);
       }),
       { numRuns: histories },
     );
-    // Neither verdict may be so rare that agreement on it means nothing.
+    // Both verdicts must be frequent enough for agreement to be meaningful.
     expect(seen.linearizable).toBeGreaterThan(histories / 20);
     expect(seen.violation).toBeGreaterThan(histories / 20);
   });
 });
 
-describe('longer histories with few values, some with a wrong answer', () => {
-  it('are judged alike by both searches', () => {
+describe('longer histories with few values, some with a wrong response', () => {
+  it('get the same verdict from both searches', () => {
     const seen = { linearizable: 0, violation: 0, unknown: 0 };
     for (let seed = 1; seed <= histories / 4; seed++) {
       const draw = drawFrom(seed);
@@ -151,11 +154,11 @@ describe('longer histories with few values, some with a wrong answer', () => {
         swaps: draw(30),
         deletes: draw(20),
       };
-      const history = withWrongAnswers(realHistory(shape, draw), draw(3), draw);
+      const history = withWrongResponses(realHistory(shape, draw), draw(3), draw);
       for (const operations of byKey(history)) {
-        const verdict = judgeAsModel(operations);
+        const verdict = checkAsModel(operations);
         seen[verdict as keyof typeof seen]++;
-        if (verdict !== 'unknown') expect(judgeAsRegister(operations), `seed ${seed}`).toBe(verdict);
+        if (verdict !== 'unknown') expect(checkAsRegister(operations), `seed ${seed}`).toBe(verdict);
       }
     }
     expect(seen.linearizable).toBeGreaterThan(histories / 20);
@@ -163,7 +166,7 @@ describe('longer histories with few values, some with a wrong answer', () => {
   });
 });
 
-function withWrongAnswers(
+function withWrongResponses(
   history: KvOperation[],
   count: number,
   draw: (bound: number) => number,
@@ -187,32 +190,32 @@ function withWrongAnswers(
   return out;
 }
 
-describe('many clients on one register whose values come again', () => {
+describe('many clients on one register with repeated values', () => {
   const crowd = { operations: 3000, keys: 1, clients: 50, deletes: 0 };
 
   it.each([
     [100, 0, 100_000],
     [20, 20, 400_000],
-  ])('are decided in few steps: %i values, %i of 1000 unanswered', (values, unknownPer1000, steps) => {
+  ])('are decided in few steps: %i values, %i of 1000 without a response', (values, unknownPer1000, steps) => {
     const history = realHistory({ ...crowd, values, unknownPer1000 }, drawFrom(1));
     expect(checkLinearizability(history, { stepsMax: steps }).verdict).toBe('linearizable');
   });
 
-  it('lose nothing where the search goes back', () => {
+  it('get the right verdict when the search backtracks', () => {
     for (let seed = 1; seed <= histories / 16; seed++) {
       const draw = drawFrom(seed);
       const size = { operations: 50 + draw(250), clients: 4 + draw(12), unknownPer1000: draw(3) * 30 };
       const history = realHistory({ ...size, keys: 1, values: 2 + draw(20) }, draw);
-      expect(judgeAsRegister(history), `seed ${seed}`).toBe('linearizable');
+      expect(checkAsRegister(history), `seed ${seed}`).toBe('linearizable');
     }
   });
 
-  it('blame who lied, also where that took long to find', () => {
+  it('blame the mutated operation, even if the search was long', () => {
     const history = realHistory({ ...crowd, values: 20, unknownPer1000: 0 }, drawFrom(1));
-    const liar = history.find(({ id, input }) => id > 2000 && input.kind === 'get') as KvOperation;
+    const target = history.find(({ id, input }) => id > 2000 && input.kind === 'get') as KvOperation;
     const outcome = { status: 'ok', output: { kind: 'get', value: 'unheard of' } } as const;
-    const lied = history.with(history.indexOf(liar), { ...liar, outcome });
-    const [explanation] = checkLinearizability(lied, { stepsMax: 50_000_000 }).explanations;
-    expect(explanation?.contradiction).toEqual([liar.id]);
+    const mutated = history.with(history.indexOf(target), { ...target, outcome });
+    const [explanation] = checkLinearizability(mutated, { stepsMax: 50_000_000 }).explanations;
+    expect(explanation?.contradiction).toEqual([target.id]);
   });
 });

@@ -1,7 +1,10 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Expected, KvInput, KvOperation, KvOutput } from '../../../sim/checkers/history/registers.ts';
 
-/** Writes histories by hand: `write.put(1, 'x', '4', 250, 286)`. Times in ms; ids and sequences count up by call. */
+/**
+ * Writes histories by hand: `write.put(1, 'x', '4', 250, 286)`. Times in ms; ids and sequences count up by
+ * call.
+ */
 export class HistoryWriter {
   readonly history: KvOperation[] = [];
   private sequence = 0;

@@ -6,7 +6,7 @@ import { readJepsenLog, readJepsenMaps, registersOf, textsOf } from '../../../si
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
 import { isOpen, partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../sim/checkers/linearizability/texts.ts';
-import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { hasOracle } from '../../oracle.ts';
 
 /** Recorded histories with known verdicts. DETCD_REQUIRE_ORACLES=1 makes their absence a failure. */
@@ -17,13 +17,13 @@ const root = resolve(
   'linearizability',
 );
 const present = existsSync(root);
-const judged = hasOracle(`recorded histories in ${root}`, present, 'set DETCD_CONFORMANCE');
+const isAvailable = hasOracle(`recorded histories in ${root}`, present, 'set DETCD_CONFORMANCE');
 const stepsMax = 50_000_000;
 
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8');
 
-describe.runIf(judged)('recorded histories', () => {
-  it("of Jepsen's etcd test are judged right within the step budget", () => {
+describe.runIf(isAvailable)('recorded histories', () => {
+  it("of Jepsen's etcd test get the known verdict within the step budget", () => {
     const rows = read('jepsen-etcd', 'verdicts.tsv').trim().split('\n').slice(1);
     expect(rows.length).toBeGreaterThan(0);
     for (const row of rows) {
@@ -36,18 +36,18 @@ describe.runIf(judged)('recorded histories', () => {
         explanations.every(({ smallest }) => smallest),
         file,
       ).toBe(true);
-      const said = history.filter(
+      const relevant = history.filter(
         (operation) =>
           operation.outcome.status === 'ok' ||
           (isOpen(operation) && operation.input.kind !== 'get' && operation.outcome.status === 'unknown'),
       );
-      expect(judgeByModel(kvModelFor(said))(said, { stepsMax }).verdict, `${file}, by the model`).toBe(
+      expect(searchByModel(kvModelFor(relevant))(relevant, { stepsMax }).verdict, `${file}, by the model`).toBe(
         wanted,
       );
     }
   });
 
-  it("of Porcupine's key-value store are judged right", () => {
+  it("of Porcupine's key-value store get the known verdict", () => {
     const files = readdirSync(resolve(root, 'kv')).sort();
     expect(files.length).toBeGreaterThan(0);
     for (const file of files) {

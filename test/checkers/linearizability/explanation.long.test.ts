@@ -1,13 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
-import { Wording } from '../../../sim/checkers/linearizability/explanation.ts';
+import { OperationFormatter } from '../../../sim/checkers/linearizability/explanation.ts';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
 import { fullModel } from '../../../sim/checkers/linearizability/model.ts';
 import { virtualTime } from '../../../sim/checkers/linearizability/report.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
-import { lies } from './lies.ts';
+import { anomalies } from './anomalies.ts';
 
 const file = new URL('./testdata/explanations.txt', sourceUrl());
 
@@ -36,7 +36,7 @@ const cases: Readonly<Record<string, HistoryWriter>> = {
     .get(2, 'x', 'new', 10, 20)
     .get(3, 'x', null, 30, 40),
   'lost write: the key is absent again': writeHistory().put(1, 'x', '1', 0, 10).get(2, 'x', null, 20, 30),
-  'a value that nobody wrote': writeHistory().put(1, 'x', '1', 0, 10).get(2, 'x', 'ghost', 20, 30),
+  'a value that was never written': writeHistory().put(1, 'x', '1', 0, 10).get(2, 'x', 'ghost', 20, 30),
   'a value whose write was refused': writeHistory().refusedPut(1, 'x', '1', 0, 10).get(2, 'x', '1', 20, 30),
   'a value from the future': writeHistory().get(2, 'x', '1', 20, 30).put(1, 'x', '1', 40, 50),
   'a compare that held against an old value': writeHistory()
@@ -79,7 +79,7 @@ const cases: Readonly<Record<string, HistoryWriter>> = {
 };
 
 function transcript(name: string, history: readonly KvOperation[]): string {
-  const wording = new Wording(fullModel(kvModelFor(history)), virtualTime);
+  const wording = new OperationFormatter(fullModel(kvModelFor(history)), virtualTime);
   const { verdict, violations } = checkLinearizability(history, { stepsMax: 1_000_000 });
   return [
     `### ${name}`,
@@ -94,7 +94,7 @@ function transcript(name: string, history: readonly KvOperation[]): string {
 }
 
 describe('explanations', () => {
-  it('read as in testdata/explanations.txt (DETCD_UPDATE=1 rewrites it)', () => {
+  it('match testdata/explanations.txt (DETCD_UPDATE=1 rewrites it)', () => {
     const found = Object.entries(cases)
       .map(([name, { history }]) => transcript(name, history))
       .join('\n');
@@ -102,7 +102,7 @@ describe('explanations', () => {
     expect(found).toBe(readFileSync(file, 'utf8'));
   });
 
-  it('come as data, too', () => {
+  it('are also available as data', () => {
     const { history } = cases['stale read among others, one of them unknown'] as HistoryWriter;
     const { explanations, violations } = checkLinearizability(history, { stepsMax: 1_000_000 });
     expect(explanations).toHaveLength(1);
@@ -132,8 +132,8 @@ describe('explanations', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const draw = drawFrom(seed);
       const shape = { operations: 800, clients: 6, keys: 1, unknownPer1000: 30, values: 0 };
-      const lied = lies['staleRead']?.(realHistory(shape, draw), draw) ?? [];
-      const { explanations } = checkLinearizability(lied, { stepsMax: 5_000_000 });
+      const mutated = anomalies['staleRead']?.(realHistory(shape, draw), draw) ?? [];
+      const { explanations } = checkLinearizability(mutated, { stepsMax: 5_000_000 });
       if (explanations.length === 0) continue;
       explained++;
       expect(explanations[0]?.smallest).toBe(true);
@@ -142,21 +142,21 @@ describe('explanations', () => {
     expect(explained).toBeGreaterThan(10);
   });
 
-  it('end when the budget does, and say so', () => {
+  it('stop when the budget runs out, and report that', () => {
     const draw = drawFrom(3);
     const shape = { operations: 800, clients: 6, keys: 1, unknownPer1000: 0, values: 0 };
-    const lied = lies['staleRead']?.(realHistory(shape, draw), draw) ?? [];
-    const { verdict, explanations } = checkLinearizability(lied, { stepsMax: 6000 });
+    const mutated = anomalies['staleRead']?.(realHistory(shape, draw), draw) ?? [];
+    const { verdict, explanations } = checkLinearizability(mutated, { stepsMax: 6000 });
     expect(verdict).toBe('violation');
     expect(explanations[0]?.smallest).toBe(false);
   });
 });
 
-describe('times in words', () => {
+describe('formatted times', () => {
   it('are truncated to microseconds', () => {
-    const words = [0, 999, 1000, 286_000_000, 286_500_000, 286_001_999, 8_640_000_000_000_000].map(
+    const formatted = [0, 999, 1000, 286_000_000, 286_500_000, 286_001_999, 8_640_000_000_000_000].map(
       (ns) => virtualTime(ns).message,
     );
-    expect(words).toEqual(['0 ms', '0 ms', '0.001 ms', '286 ms', '286.5 ms', '286.001 ms', '8640000 s']);
+    expect(formatted).toEqual(['0 ms', '0 ms', '0.001 ms', '286 ms', '286.5 ms', '286.001 ms', '8640000 s']);
   });
 });

@@ -1,6 +1,6 @@
 import type { KvInput, KvOperation, KvOutput } from '../../../sim/checkers/history/registers.ts';
 
-/** Integers from 0 below a bound. */
+/** Draws an integer in [0, bound). */
 export type Draw = (bound: number) => number;
 
 /** Mulberry32: a small generator for histories too long for fast-check. */
@@ -25,7 +25,7 @@ export interface HistoryShape {
   readonly gets?: number;
   readonly swaps?: number;
   readonly deletes?: number;
-  /** Answers carry header and mod revisions, as etcd's do. */
+  /** Whether responses carry header and mod revisions, as etcd's do. */
   readonly revisions?: boolean;
 }
 
@@ -44,8 +44,8 @@ interface Pair {
 }
 
 /**
- * A history with a real order behind it: clients call, each operation takes effect on a real map at some moment before it
- * returns, and some answers are lost. Time advances in steps that often tie. An unknown operation takes effect before the
+ * Generates a linearizable history. Each operation takes effect on a real map before it returns, and some
+ * responses are lost. Timestamps often tie. An operation with an unknown outcome takes effect before the
  * client gives up, long after, or never.
  */
 export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
@@ -79,21 +79,21 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
 
   const apply = (input: KvInput): KvOutput => {
     const pair = store.get(input.key);
-    const told = shape.revisions === true;
+    const hasRevisions = shape.revisions === true;
     switch (input.kind) {
       case 'get': {
         const value = pair?.value ?? null;
-        return told
+        return hasRevisions
           ? { kind: 'get', value, modRevision: pair?.modRevision ?? 0, revision }
           : { kind: 'get', value };
       }
       case 'put':
         store.set(input.key, { value: input.value, modRevision: ++revision });
-        return told ? { kind: 'put', revision } : { kind: 'put' };
+        return hasRevisions ? { kind: 'put', revision } : { kind: 'put' };
       case 'delete': {
         const deleted = store.delete(input.key) ? 1 : 0;
         revision += deleted;
-        return told ? { kind: 'delete', deleted, revision } : { kind: 'delete', deleted };
+        return hasRevisions ? { kind: 'delete', deleted, revision } : { kind: 'delete', deleted };
       }
       case 'compareAndSwap': {
         const { expected } = input;
@@ -102,7 +102,7 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
             ? (pair?.value ?? null) === expected.value
             : (pair?.modRevision ?? 0) === expected.modRevision;
         if (succeeded) store.set(input.key, { value: input.value, modRevision: ++revision });
-        return told ? { kind: 'compareAndSwap', succeeded, revision } : { kind: 'compareAndSwap', succeeded };
+        return hasRevisions ? { kind: 'compareAndSwap', succeeded, revision } : { kind: 'compareAndSwap', succeeded };
       }
     }
   };

@@ -1,14 +1,14 @@
 import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 
 /**
- * The definition, word for word: is there an order of the operations, with any of the unknown ones left out, that respects
- * real time and that a map answers as the history says? Tries them all; for histories of a few operations.
+ * A brute-force linearizability check for tiny histories. It tries every order that respects real time, with
+ * every subset of the unknown operations, against a plain map.
  */
 export function hasOrder(history: readonly KvOperation[]): boolean {
-  const said = history.filter(
+  const relevant = history.filter(
     ({ outcome, input }) => outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
   );
-  return extend(said, new Map());
+  return extend(relevant, new Map());
 }
 
 function before(a: KvOperation, b: KvOperation): boolean {
@@ -20,7 +20,7 @@ function extend(left: readonly KvOperation[], store: ReadonlyMap<string, string>
   if (left.every(({ outcome }) => outcome.status === 'unknown')) return true;
   return left.some((operation) => {
     if (left.some((other) => other !== operation && before(other, operation))) return false;
-    const next = answer(operation, store);
+    const next = respond(operation, store);
     return (
       next !== null &&
       extend(
@@ -31,7 +31,7 @@ function extend(left: readonly KvOperation[], store: ReadonlyMap<string, string>
   });
 }
 
-function answer(
+function respond(
   { input, outcome }: KvOperation,
   store: ReadonlyMap<string, string>,
 ): ReadonlyMap<string, string> | null {

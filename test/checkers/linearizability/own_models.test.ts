@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../sim/checkers/history/operation.ts';
-import { judgeHistory } from '../../../sim/checkers/linearizability/check.ts';
+import { checkAgainstModel } from '../../../sim/checkers/linearizability/check.ts';
 import { anyOf, dataText, impossible, type Model } from '../../../sim/checkers/linearizability/model.ts';
 
-/** One after the other, unless it says when: [input, output, call, return]. */
+/** Builds a history from [input, output, call, return] rows. Rows without times are sequential. */
 function historyOf<Input, Output>(
   rows: readonly (readonly [Input, Output, number?, number?])[],
 ): Operation<Input, Output>[] {
@@ -21,24 +21,24 @@ function historyOf<Input, Output>(
 
 const options = { stepsMax: 100_000 };
 
-describe("a model of one's own", () => {
+describe('a custom model', () => {
   const counter: Model<number, string, number | null> = {
     initial: 0,
     step: (count, input, output) => (input === 'add' ? count + 1 : output === count ? count : impossible),
   };
 
-  it('takes a state at the beginning, and what an operation does to it', () => {
+  it('needs only an initial state and a step function', () => {
     const good = historyOf([['add', null] as const, ['read', 1] as const]);
-    expect(judgeHistory(good, counter, options).verdict).toBe('linearizable');
+    expect(checkAgainstModel(good, counter, options).verdict).toBe('linearizable');
     const bad = historyOf([['add', null] as const, ['add', null] as const, ['read', 1] as const]);
-    const { verdict, violations } = judgeHistory(bad, counter, options);
+    const { verdict, violations } = checkAgainstModel(bad, counter, options);
     expect(verdict).toBe('violation');
     expect(violations[0]?.message).toContain('"read" = 1 by client 2');
     expect(violations[0]?.details.map((line) => line.message).join('\n')).toContain('the state is 2 then');
   });
 
-  it('may be one that chooses: an answer rules out what does not fit', () => {
-    // A bag gives any of what is in it.
+  it('may be nondeterministic, with responses ruling out states', () => {
+    // A bag may return any of its items.
     const bag: Model<readonly string[], string, string | null> = {
       initial: [],
       step: (held, input, output) => {
@@ -59,19 +59,19 @@ describe("a model of one's own", () => {
       ['take', 'a'],
       ['take', null],
     ] as const;
-    expect(judgeHistory(historyOf(rows), bag, options).verdict).toBe('linearizable');
+    expect(checkAgainstModel(historyOf(rows), bag, options).verdict).toBe('linearizable');
     const twice = [
       ['a', null],
       ['b', null],
       ['take', 'b'],
       ['take', 'b'],
     ] as const;
-    expect(judgeHistory(historyOf(twice), bag, options).verdict).toBe('violation');
-    // Nobody heard what the second one took.
+    expect(checkAgainstModel(historyOf(twice), bag, options).verdict).toBe('violation');
+    // The second take got no response.
     const lost = historyOf([...rows.slice(0, 2), rows[2], ['take', null]] as const).map((each, at) =>
       at === 2 ? { ...each, outcome: { status: 'unknown' as const } } : each,
     );
-    expect(judgeHistory(lost, bag, options).verdict).toBe('violation');
+    expect(checkAgainstModel(lost, bag, options).verdict).toBe('violation');
     const either = historyOf([
       ['a', null],
       ['b', null],
@@ -79,12 +79,12 @@ describe("a model of one's own", () => {
       ['take', 'a'],
       ['take', null],
     ] as const).map((each, at) => (at === 2 ? { ...each, outcome: { status: 'unknown' as const } } : each));
-    expect(judgeHistory(either, bag, options).verdict).toBe('linearizable');
+    expect(checkAgainstModel(either, bag, options).verdict).toBe('linearizable');
   });
 });
 
-describe('data as text', () => {
-  it('is the same for the same data, whatever the order of sets, maps and fields, and differs otherwise', () => {
+describe('dataText', () => {
+  it('is equal only for equal data, regardless of the order of sets, maps and fields', () => {
     const same = [
       [new Set([1, 2]), new Set([2, 1])],
       [
@@ -128,7 +128,7 @@ describe('data as text', () => {
 });
 
 describe('a budget', () => {
-  // Twelve lost writes and a read that none explains: hard for the search.
+  // Twelve writes with unknown outcomes and a read that none explains. This is expensive to search.
   const register: Model<number, { readonly key: string; readonly write?: number }, number | null> = {
     initial: 0,
     part: ({ key }) => key,
@@ -144,18 +144,18 @@ describe('a budget', () => {
     [{ key: 'easy' }, 0, 2, 3] as const,
   ]);
 
-  it('is shared by the keys: the first illegal one ends the search, behind whatever hard one it stands', () => {
+  it('is shared by the keys, so a hard key does not hide a violation on a later one', () => {
     const both = [...hard, ...illegal.map((each) => ({ ...each, id: each.id + 100 }))];
-    const { verdict, explanations } = judgeHistory(both, register, options);
+    const { verdict, explanations } = checkAgainstModel(both, register, options);
     expect(verdict).toBe('violation');
     expect(explanations[0]?.key).toBe('easy');
-    expect(judgeHistory(hard, register, options).verdict).toBe('unknown');
+    expect(checkAgainstModel(hard, register, options).verdict).toBe('unknown');
   });
 
-  it('may be one of memory, or of whatever the caller looks at', () => {
-    expect(judgeHistory(hard, register, { stepsMax: 1e9, entriesMax: 1000 }).verdict).toBe('unknown');
+  it('may limit memory, or use a callback', () => {
+    expect(checkAgainstModel(hard, register, { stepsMax: 1e9, entriesMax: 1000 }).verdict).toBe('unknown');
     let looks = 0;
-    expect(judgeHistory(hard, register, { stepsMax: 1e9, isOver: () => ++looks > 3 }).verdict).toBe(
+    expect(checkAgainstModel(hard, register, { stepsMax: 1e9, isOver: () => ++looks > 3 }).verdict).toBe(
       'unknown',
     );
   });

@@ -86,7 +86,7 @@ describe("Jepsen's etcd log", () => {
     ]);
   });
 
-  it('takes a failure for what did not happen, also of a cas', () => {
+  it('treats a failure as having no effect, also for a cas', () => {
     const outcomes = (text: string): unknown => parseJepsenEtcd(text).map(({ outcome }) => outcome);
     expect(outcomes([line('1 :invoke :cas [0 3]'), line('1 :fail :cas [0 3]')].join('\n'))).toEqual([
       { status: 'fail' },
@@ -106,14 +106,14 @@ describe("Jepsen's etcd log", () => {
       'line 1: expected "INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|... VALUE", found "hello"',
     ],
     [
-      'an answer without a call',
+      'a response without a call',
       [line('1 :ok :read 3')],
-      'line 1: expected a call of read by process 1 before its answer, found none',
+      'line 1: expected a call of read by process 1 before its response, found none',
     ],
     [
-      'an answer to another call',
+      'a response to another call',
       [line('1 :invoke :write 3'), line('1 :ok :read 3')],
-      'line 2: expected a call of read by process 1 before its answer, found write in line 1',
+      'line 2: expected a call of read by process 1 before its response, found write in line 1',
     ],
     [
       'a call during a call',
@@ -123,7 +123,7 @@ describe("Jepsen's etcd log", () => {
     ['a swap for nothing', [line('1 :invoke :cas [1 nil]')], 'line 1: expected a value to write, found nil'],
     ['a write of nothing', [line('1 :invoke :write nil')], 'line 1: expected a value to write, found nil'],
     ['a cas of one value', [line('1 :invoke :cas [1]')], 'line 1: expected :value [OLD NEW], found "[1]"'],
-  ])('refuses %s', (_name, lines, message) => {
+  ])('rejects %s', (_name, lines, message) => {
     const error = errorOf(() => parseJepsenEtcd(lines.join('\n')));
     expect(error?.message).toContain(message);
     expect(error?.line).toBe(lines.length);
@@ -174,14 +174,14 @@ describe("Porcupine's key-value log", () => {
 
   it.each([
     ['{:process 0, :type :invoked, :f :get, :key "0"}', 'line 1: expected :process N'],
-    ['{:process 0, :type :invoke, :f :put, :key "0", :value nil}', 'line 1: expected a text to put'],
+    ['{:process 0, :type :invoke, :f :put, :key "0", :value nil}', 'line 1: expected a string to put'],
     ['{:process 0, :type :invoke, :f :put, :key "0", :value "\\q"}', 'line 1: expected a string literal'],
     ['{:process 0, :type :ok, :f :put, :key "0", :value "a"}', 'line 1: expected a call of put by process 0'],
-  ])('refuses %s', (text, message) => {
+  ])('rejects %s', (text, message) => {
     expect(errorOf(() => parsePorcupineKv(text))?.message).toContain(message);
   });
 
-  it('cuts what it quotes of a foreign file', () => {
+  it('truncates input that it quotes in an error', () => {
     expect(errorOf(() => parsePorcupineKv('x'.repeat(10_000)))?.message.length).toBeLessThan(250);
   });
 });

@@ -4,7 +4,7 @@ import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 import { checkLinearizability } from '../../../sim/checkers/linearizability/keys.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom, type HistoryShape, realHistory } from './histories.ts';
-import { lies } from './lies.ts';
+import { anomalies } from './anomalies.ts';
 
 const histories = runs(40, 1000);
 const stepsMax = 5_000_000;
@@ -21,8 +21,8 @@ function shapeOf(seed: number): HistoryShape {
   };
 }
 
-describe('histories with a real order behind them', () => {
-  it('are accepted, and the order that is given contains what was answered', () => {
+describe('histories generated from a real order', () => {
+  it('are accepted, with a linearization that contains every completed operation', () => {
     for (let seed = 1; seed <= histories; seed++) {
       const history = realHistory(shapeOf(seed), drawFrom(seed));
       const { verdict, checks, linearizations } = checkLinearizability(history, { stepsMax });
@@ -34,7 +34,7 @@ describe('histories with a real order behind them', () => {
     }
   });
 
-  it('are accepted with few values, so that equal ones are not taken for each other', () => {
+  it('are accepted with few distinct values', () => {
     for (let seed = 1; seed <= histories; seed++) {
       const shape = { ...shapeOf(seed), values: 3, clients: 4 };
       const { verdict } = checkLinearizability(realHistory(shape, drawFrom(seed)), { stepsMax });
@@ -42,32 +42,32 @@ describe('histories with a real order behind them', () => {
     }
   });
 
-  it('of 50 clients on one key, whose values come again, are decided', () => {
+  it('of 50 clients on one key with repeated values are decided', () => {
     const shape = { operations: 300, clients: 50, keys: 1, unknownPer1000: 0, values: 20, deletes: 0 };
     const history = realHistory(shape, drawFrom(3));
     const budget = { stepsMax: 50_000_000 };
     expect(checkLinearizability(history, budget).verdict).toBe('linearizable');
-    // Nobody deletes the key.
+    // No operation deletes the key.
     const last = history.findLast(({ input }) => input.kind === 'get') as KvOperation;
     const outcome = { status: 'ok', output: { kind: 'get', value: null } } as const;
-    const lied = history.map((operation) => (operation === last ? { ...operation, outcome } : operation));
-    expect(checkLinearizability(lied, budget).verdict).toBe('violation');
+    const mutated = history.map((operation) => (operation === last ? { ...operation, outcome } : operation));
+    expect(checkLinearizability(mutated, budget).verdict).toBe('violation');
   });
 
-  it.each(Object.entries(lies))('are rejected with one %s', (name, lie) => {
-    let planted = 0;
+  it.each(Object.entries(anomalies))('are rejected with one %s', (name, inject) => {
+    let injected = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000_000 }), (seed) => {
         const draw = drawFrom(seed);
-        const lied = lie(realHistory({ ...shapeOf(seed), revisions: false }, draw), draw);
-        if (lied === null) return;
-        planted++;
-        const { verdict, violations } = checkLinearizability(lied, { stepsMax });
+        const mutated = inject(realHistory({ ...shapeOf(seed), revisions: false }, draw), draw);
+        if (mutated === null) return;
+        injected++;
+        const { verdict, violations } = checkLinearizability(mutated, { stepsMax });
         expect(verdict, name).toBe('violation');
         expect(violations[0]?.message).toMatch(/by client \d+/);
       }),
       { numRuns: histories },
     );
-    expect(planted).toBeGreaterThan(histories / 2);
+    expect(injected).toBeGreaterThan(histories / 2);
   });
 });

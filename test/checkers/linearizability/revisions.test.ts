@@ -6,8 +6,8 @@ import { changed, describeSensitivity, type Mutant } from '../mutants.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
 
-/** Sentences of the revision check; the linearizability check must have nothing to say. */
-function sentencesOf({ history }: HistoryWriter): string[] {
+/** Returns the messages of the revision check, and asserts that the linearizability check passes. */
+function messagesOf({ history }: HistoryWriter): string[] {
   const { checks, violations } = checkLinearizability(history, { stepsMax: 100_000 });
   expect(checks[0]?.status).toBe('passed');
   expect(checks[1]?.status).toBe(violations.length > 0 ? 'violated' : 'passed');
@@ -15,7 +15,7 @@ function sentencesOf({ history }: HistoryWriter): string[] {
 }
 
 describe('revisions', () => {
-  it('that say nothing are not looked at', () => {
+  it('are not checked if absent', () => {
     const { checks } = checkLinearizability(writeHistory().put(1, 'x', 'a', 0, 1).history, { stepsMax: 100 });
     expect(checks[1]).toMatchObject({
       id: 'history/revisions',
@@ -33,7 +33,7 @@ describe('revisions', () => {
       .swap(2, 'x', 'a', 'c', true, 80, 90, { revision: 3 })
       .delete(2, 'x', 1, 100, 110, { revision: 4 })
       .get(2, 'x', null, 120, 130, { revision: 4, modRevision: 0 });
-    expect(sentencesOf(write)).toEqual([]);
+    expect(messagesOf(write)).toEqual([]);
   });
 
   it('may come in any order for concurrent operations', () => {
@@ -41,26 +41,26 @@ describe('revisions', () => {
       .put(1, 'x', 'a', 0, 100, { revision: 5 })
       .get(2, 'y', null, 50, 120, { revision: 4 })
       .put(3, 'z', 'b', 60, 130, { revision: 3 });
-    expect(sentencesOf(write)).toEqual([]);
+    expect(messagesOf(write)).toEqual([]);
   });
 
   it('belong to one write', () => {
     const write = writeHistory()
       .put(1, 'x', 'a', 0, 100, { revision: 5 })
       .delete(2, 'y', 0, 0, 100, { revision: 5 });
-    expect(sentencesOf(write)).toEqual([]);
+    expect(messagesOf(write)).toEqual([]);
     write.put(3, 'z', 'b', 0, 100, { revision: 5 });
-    expect(sentencesOf(write)[0]).toContain('both got revision 5');
+    expect(messagesOf(write)[0]).toContain('both got revision 5');
   });
 
   it('never go back in real time, not even across keys', () => {
     const put = (): HistoryWriter => writeHistory().put(1, 'x', 'a', 0, 10, { revision: 5 });
-    expect(sentencesOf(put().get(2, 'y', null, 20, 30, { revision: 5 }))).toEqual([]);
-    expect(sentencesOf(put().get(2, 'y', null, 20, 30, { revision: 4 }))[0]).toContain(
-      'was answered at revision 4',
+    expect(messagesOf(put().get(2, 'y', null, 20, 30, { revision: 5 }))).toEqual([]);
+    expect(messagesOf(put().get(2, 'y', null, 20, 30, { revision: 4 }))[0]).toContain(
+      'returned revision 4',
     );
-    expect(sentencesOf(put().put(2, 'y', 'b', 20, 30, { revision: 4 }))[0]).toContain(
-      'was answered at revision 4',
+    expect(messagesOf(put().put(2, 'y', 'b', 20, 30, { revision: 4 }))[0]).toContain(
+      'returned revision 4',
     );
   });
 
@@ -68,19 +68,19 @@ describe('revisions', () => {
     const write = writeHistory()
       .get(1, 'x', null, 0, 10, { revision: 5 })
       .put(1, 'x', 'a', 20, 30, { revision: 5 });
-    expect(sentencesOf(write)[0]).toContain('after get(x) = absent by client 1 had returned revision 5');
+    expect(messagesOf(write)[0]).toContain('after get(x) = absent by client 1 had returned revision 5');
   });
 
-  it('of a read name the write that it saw', () => {
+  it('of a read identify the write that it saw', () => {
     const read = (modRevision: number): HistoryWriter =>
       writeHistory()
         .put(1, 'y', 'b', 0, 10, { revision: 4 })
         .put(1, 'x', 'a', 20, 30, { revision: 6 })
         .get(2, 'x', 'a', 40, 50, { revision: 6, modRevision });
-    expect(sentencesOf(read(6))).toEqual([]);
-    expect(sentencesOf(read(4))[0]).toContain('but that is the revision of put(y, "b")');
-    expect(sentencesOf(read(5))[0]).toContain('the only one to write it, got revision 6');
-    expect(sentencesOf(read(7))[0]).toContain('but the store was at revision 6');
+    expect(messagesOf(read(6))).toEqual([]);
+    expect(messagesOf(read(4))[0]).toContain('but that is the revision of put(y, "b")');
+    expect(messagesOf(read(5))[0]).toContain('the only one to write it, got revision 6');
+    expect(messagesOf(read(7))[0]).toContain('but the store was at revision 6');
   });
 
   it('of a read of an unknown write are taken as they are, but must agree', () => {
@@ -90,19 +90,19 @@ describe('revisions', () => {
         .unknownPut(2, 'x', 'b', 0)
         .get(3, 'x', 'a', 10, 20, { revision: 5, modRevision: 3, version: 1 })
         .get(3, 'x', 'b', 30, 40, { revision: 5, modRevision: second, version });
-    expect(sentencesOf(reads(5, 2))).toEqual([]);
-    expect(sentencesOf(reads(3, 1))[0]).toContain("both name revision 3, but don't show the same pair");
+    expect(messagesOf(reads(5, 2))).toEqual([]);
+    expect(messagesOf(reads(3, 1))[0]).toContain("both name revision 3, but don't show the same pair");
   });
 
   it('give three violations at most', () => {
     const write = writeHistory();
     for (let i = 0; i < 9; i++) write.put(i, 'x', `v${i}`, i * 10, i * 10 + 5, { revision: 9 - i });
-    expect(sentencesOf(write)).toHaveLength(3);
+    expect(messagesOf(write)).toHaveLength(3);
   });
 });
 
-/** Changes the answer of one operation of a kind, knowing that of the one before it. */
-function answer(
+/** Mutates the response of one operation of a kind, given the previous response. */
+function mutateResponse(
   kind: KvOutput['kind'],
   change: (output: KvOutput, before: KvOutput) => KvOutput | null,
 ): Mutant<KvOperation[]> {
@@ -122,22 +122,22 @@ function answer(
   };
 }
 
-describeSensitivity('what one client is told of revisions', {
+describeSensitivity('the history of revisions that one client receives', {
   numRuns: runs(20, 1000),
   truth: (size, seed) =>
     realHistory(
       { operations: 5 * size, clients: 1, keys: 2, unknownPer1000: 0, values: 0, revisions: true },
       drawFrom(seed),
     ),
-  judge: (history) => checkLinearizability(history, { stepsMax: 100_000 }).violations.map(({ id }) => id),
+  check: (history) => checkLinearizability(history, { stepsMax: 100_000 }).violations.map(({ id }) => id),
   mutants: {
     'history/revisions': [
-      // A write gets the revision before its own, which is another's; a read goes back, or names another write.
-      answer('put', (output, { revision = 0 }) => (revision > 1 ? { ...output, revision } : null)),
-      answer('get', (output, { revision = 0 }) =>
+      // A write reuses the previous revision. A read goes back, or refers to another write.
+      mutateResponse('put', (output, { revision = 0 }) => (revision > 1 ? { ...output, revision } : null)),
+      mutateResponse('get', (output, { revision = 0 }) =>
         revision > 1 ? { ...output, revision: revision - 1 } : null,
       ),
-      answer('get', (output) =>
+      mutateResponse('get', (output) =>
         output.kind === 'get' && (output.modRevision ?? 0) > 2
           ? { ...output, modRevision: (output.modRevision ?? 0) - 1 }
           : null,

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
-import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
 
 function verdictOf({ history }: HistoryWriter, stepsMax = 1_000_000): string {
   const { verdict } = checkLinearizability(history, { stepsMax });
-  const single = judgeByModel(kvModelFor(history))(
+  const single = searchByModel(kvModelFor(history))(
     history.filter(
       ({ outcome, input }) =>
         outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
@@ -18,11 +18,11 @@ function verdictOf({ history }: HistoryWriter, stepsMax = 1_000_000): string {
 }
 
 describe('ties in virtual time', () => {
-  it('are broken by sequence: an answer and a later call at the same time are not concurrent', () => {
+  it('are broken by sequence: a response and a later call at the same time are not concurrent', () => {
     expect(verdictOf(writeHistory().put(1, 'x', 'a', 0, 10).get(2, 'x', null, 10, 20))).toBe('violation');
   });
 
-  it('are broken by sequence: a call before an answer at the same time is concurrent', () => {
+  it('are broken by sequence: a call before a response at the same time is concurrent', () => {
     const write = writeHistory().put(1, 'x', 'a', 0, 10).get(2, 'x', null, 10, 20);
     const [put, get] = write.history as [(typeof write.history)[0], (typeof write.history)[0]];
     write.history.splice(0, 2, { ...put, returnSequence: 5 }, { ...get, callSequence: 4, returnSequence: 6 });
@@ -60,7 +60,7 @@ describe('unknown outcomes', () => {
     expect(verdictOf(write)).toBe('violation');
   });
 
-  it('take effect not before their call', () => {
+  it('do not take effect before their call', () => {
     expect(verdictOf(writeHistory().get(2, 'x', 'a', 0, 5).unknownPut(1, 'x', 'a', 10))).toBe('violation');
   });
 
@@ -91,7 +91,7 @@ describe('unknown outcomes', () => {
     expect(verdictOf(write)).toBe('violation');
   });
 
-  it('of a read say nothing', () => {
+  it('of a read constrain nothing', () => {
     expect(verdictOf(writeHistory().unknownGet(1, 'x', 0).put(1, 'x', 'a', 10, 20))).toBe('linearizable');
   });
 });
@@ -110,13 +110,13 @@ describe('refused operations', () => {
 describe('compares of a mod revision', () => {
   const put = (): HistoryWriter => writeHistory().put(1, 'x', 'a', 0, 5, { revision: 7 });
 
-  it('must hold if the last write said that revision', () => {
+  it('must hold if the last write returned that revision', () => {
     expect(verdictOf(put().swap(1, 'x', { modRevision: 7 }, 'b', true, 10, 15))).toBe('linearizable');
     expect(verdictOf(put().swap(1, 'x', { modRevision: 7 }, 'b', false, 10, 15))).toBe('violation');
     expect(verdictOf(put().swap(1, 'x', { modRevision: 6 }, 'b', true, 10, 15))).toBe('violation');
   });
 
-  it('can go either way after a write that nobody heard back from', () => {
+  it('can go either way after a write without a response', () => {
     const lost = (succeeded: boolean): HistoryWriter =>
       writeHistory()
         .unknownPut(1, 'x', 'a', 0)
@@ -154,7 +154,7 @@ describe('the budget', () => {
 
   it('bounds the search over models, too', () => {
     expect(
-      judgeByModel(kvModelFor(history))(
+      searchByModel(kvModelFor(history))(
         history.filter(({ outcome }) => outcome.status === 'ok'),
         { stepsMax: 20 },
       ).verdict,

@@ -17,8 +17,8 @@ function check(...events: string[]): ReturnType<typeof checkTextStore> {
   });
 }
 
-describe('a store of texts', () => {
-  it('appends in some order of concurrent appends', () => {
+describe('a store of appendable strings', () => {
+  it('applies concurrent appends in any order', () => {
     const run = (text: string): string =>
       check(
         event(1, 'invoke', 'append', '"a"'),
@@ -51,7 +51,7 @@ describe('a store of texts', () => {
     expect(linearizations).toEqual([{ key: 'k', operations: [1, 2, 3, 4] }]);
   });
 
-  it('explains in lines of the log', () => {
+  it('explains a violation with log line numbers', () => {
     const { violations } = check(
       event(1, 'invoke', 'append', '"a"'),
       event(1, 'ok', 'append', '"a"'),
@@ -67,7 +67,7 @@ describe('a store of texts', () => {
   });
 });
 
-/** Clients append and look; neighbours often overlap, though each took effect when its turn came. */
+/** Generates appends and gets that take effect in order. Adjacent operations often overlap. */
 function realTexts(size: number, seed: number): TextOperation[] {
   const draw = drawFrom(seed);
   let text = '';
@@ -88,14 +88,14 @@ function realTexts(size: number, seed: number): TextOperation[] {
   });
 }
 
-/** So many later an operation begins after this one has returned. */
+/** Operations this far apart do not overlap. */
 const apart = 3;
 
 function numberOf(part: string | undefined): number {
   return Number(/\d+/.exec(part ?? '')?.[0]);
 }
 
-/** A get of parts of which the first and the last did not overlap shows them otherwise. */
+/** Mutates the result of a get whose first and last appends did not overlap. */
 function showing(change: (parts: readonly string[]) => readonly string[]): Mutant<TextOperation[]> {
   return (operations, pick) => {
     const places = operations.flatMap(({ outcome }, at) => {
@@ -109,10 +109,10 @@ function showing(change: (parts: readonly string[]) => readonly string[]): Mutan
   };
 }
 
-describeSensitivity('what clients see of a text', {
+describeSensitivity('the history of one appendable string', {
   numRuns: runs(3, 150),
   truth: realTexts,
-  judge: (operations) => checkTextStore(operations, { stepsMax: 100_000 }).violations.map(({ id }) => id),
+  check: (operations) => checkTextStore(operations, { stepsMax: 100_000 }).violations.map(({ id }) => id),
   mutants: {
     'history/linearizability': [
       showing((parts) => parts.slice(1)),

@@ -30,7 +30,7 @@ describe('the timeline', () => {
     expect([...returnRank]).toEqual([4, 3, 5]);
   });
 
-  it('lets a call come before a return where a foreign history does not say', () => {
+  it('puts a call before a return if an imported history has a tie', () => {
     const { events } = timelineOf([operation([1, 0], [5, 0]), operation([5, 0], [6, 0])], closed);
     expect([...events]).toEqual([0, 1, ~0, ~1]);
   });

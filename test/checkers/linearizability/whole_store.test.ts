@@ -3,7 +3,7 @@ import {
   type EtcdResponse,
   checkStore,
   checkWholeStore,
-  isJudgedByValues,
+  isCheckedByValues,
 } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../runs.ts';
@@ -12,12 +12,12 @@ import { expectSame } from '../objects/definition.ts';
 import { mutate } from '../store/mutate.ts';
 import { hasStoreOrder } from '../store/naive_store.ts';
 import { realStoreHistory } from '../store/real_store.ts';
-import { storeLies } from '../store/store_lies.ts';
+import { storeAnomalies } from '../store/store_anomalies.ts';
 import { type Draw, drawFrom } from './histories.ts';
 
 const histories = runs(150, 2000);
 
-/** Without anything that tells of revisions. */
+/** Strips all revisions from a response. */
 function silent(output: EtcdResponse): EtcdResponse {
   const { revision: _, ...rest } = output;
   const bare = <Each extends object>(pair: Each): Each => {
@@ -54,7 +54,7 @@ function history(draw: Draw, operations: number): EtcdOperation[] {
     deletes: 15,
     rich: true,
   };
-  const all = realStoreHistory(shape, draw).filter(({ input }) => isJudgedByValues(input));
+  const all = realStoreHistory(shape, draw).filter(({ input }) => isCheckedByValues(input));
   return all.length > 0 ? all : history(draw, operations);
 }
 
@@ -66,7 +66,7 @@ const without = (operations: readonly EtcdOperation[]): EtcdOperation[] =>
   );
 
 describe('the whole store by values', () => {
-  it('accepts what revisions accept', () => {
+  it('accepts what the revision check accepts', () => {
     for (let seed = 1; seed <= histories; seed++) {
       const real = history(drawFrom(seed), 3 + (seed % 10));
       const { verdict } = checkStore({ operations: real, watches: [] }, { stepsMax: 10_000 });
@@ -75,13 +75,13 @@ describe('the whole store by values', () => {
     }
   });
 
-  it('is judged as the definition says', () => {
+  it('agrees with the definition', () => {
     expectSame(histories, (draw) => {
       const real = history(draw, 3 + draw(5));
-      const told = without(draw(2) === 0 ? real : mutate(mutate(real, draw), draw));
-      const verdict = checkWholeStore(told, { stepsMax: 100_000 })?.verdict;
+      const stripped = without(draw(2) === 0 ? real : mutate(mutate(real, draw), draw));
+      const verdict = checkWholeStore(stripped, { stepsMax: 100_000 })?.verdict;
       expect(verdict).toMatch(/linearizable|violation/);
-      return [told, hasStoreOrder(told, silent), verdict === 'linearizable'];
+      return [stripped, hasStoreOrder(stripped, silent), verdict === 'linearizable'];
     });
   });
 
@@ -117,7 +117,7 @@ describe('the whole store by values', () => {
     const report = checkWholeStore(half, { stepsMax: 1000 });
     expect(report?.verdict).toBe('violation');
     expect(report?.explanations[0]?.culprit).toBe(2);
-    // The part of z is not concerned.
+    // The partition of z is not affected.
     expect(report?.linearizations.map(({ key }) => key)).toEqual(['a, b', 'z']);
     const lease: EtcdOperation = at(
       4,
@@ -128,20 +128,20 @@ describe('the whole store by values', () => {
   });
 });
 
-const lie =
+const corrupt =
   (name: string) =>
   (real: readonly EtcdOperation[], pick: number): readonly EtcdOperation[] | null =>
-    storeLies[name]?.(real, drawFrom(pick)) ?? null;
+    storeAnomalies[name]?.(real, drawFrom(pick)) ?? null;
 
-describeSensitivity<readonly EtcdOperation[], string>('what one client is told of values', {
+describeSensitivity<readonly EtcdOperation[], string>('the history of values that one client receives', {
   numRuns: 8,
   truth: (size, seed) => {
     const shape = { operations: 4 * size, clients: 1, keys: 2, unknownPer1000: 0, values: 0, rich: false };
     return realStoreHistory({ ...shape, puts: 40, gets: 40, swaps: 0, deletes: 20 }, drawFrom(seed));
   },
-  judge: (real) =>
+  check: (real) =>
     (checkWholeStore(without(real), { stepsMax: 100_000 })?.violations ?? []).map(({ id }) => id),
   mutants: {
-    'history/linearizability': [lie('phantom'), lie('lostWrite'), lie('staleRead'), lie('miscounted')],
+    'history/linearizability': [corrupt('phantom'), corrupt('lostWrite'), corrupt('staleRead'), corrupt('miscounted')],
   },
 });

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Call, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
-import { judgeHistory } from '../../../sim/checkers/linearizability/check.ts';
+import { checkAgainstModel } from '../../../sim/checkers/linearizability/check.ts';
 import { registerModel } from '../../../sim/checkers/objects/models.ts';
 import { runs } from '../../runs.ts';
 
-/** What two or three processes did on two registers, each one thing after the other. */
+/** One step of a process. Two or three processes run sequential steps on two registers. */
 type Step = readonly [key: string, isWrite: boolean, value: number | null];
 const key = fc.constantFrom('x', 'y');
 const step = fc.oneof(
@@ -14,7 +14,7 @@ const step = fc.oneof(
 );
 const processes = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), { minLength: 2, maxLength: 3 });
 
-/** The definition: some way to take the next step of one process after the other gives every answer. */
+/** The definition: some interleaving of the processes explains every response. */
 function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, number | null>): boolean {
   if (left.every((steps) => steps.length === 0)) return true;
   return left.some(([next, ...rest], at) => {
@@ -25,7 +25,7 @@ function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, 
   });
 }
 
-it('only the order of each process counts, for all registers together, as the definition says', () => {
+it('the sequential consistency check agrees with the definition across all registers', () => {
   const seen = { true: 0, false: 0 };
   const numRuns = runs(500, 30_000);
   fc.assert(
@@ -50,7 +50,7 @@ it('only the order of each process counts, for all registers together, as the de
       );
       const wanted = hasOrder(all, new Map());
       seen[`${wanted}`]++;
-      const { verdict } = judgeHistory(history, registerModel(), { stepsMax: 100_000, isTimeless: true });
+      const { verdict } = checkAgainstModel(history, registerModel(), { stepsMax: 100_000, isTimeless: true });
       expect(verdict).toBe(wanted ? 'linearizable' : 'violation');
     }),
     { numRuns },

@@ -15,7 +15,10 @@ const seeds = fc.integer({ min: 1, max: 1_000_000 });
 const options = { stepsMax: 200_000 };
 const urlsOf = (n: number): string[] => [`http://n${n}:2380`];
 
-/** What clients saw of a cluster that changes one member at a time; with `lost`, some never hear of their change. */
+/**
+ * Generates the history of a cluster that changes one member at a time. With `lost`, some changes get no
+ * response.
+ */
 function realHistory(seed: number, count: number, lost: boolean, spread = 8): MembershipHistory {
   const draw = drawFrom(seed);
   const first: MemberView[] = [1, 2, 3].map((n) => ({ id: `m${n}`, learner: false, peerUrls: urlsOf(n) }));
@@ -62,10 +65,10 @@ function realHistory(seed: number, count: number, lost: boolean, spread = 8): Me
   return { first, operations, last: ['n1', 'n2'].map((member) => ({ member, members })) };
 }
 
-function withLie(
+function withAnomaly(
   history: MembershipHistory,
   pick: number,
-  lie: (members: readonly MemberView[]) => readonly MemberView[],
+  corrupt: (members: readonly MemberView[]) => readonly MemberView[],
 ): MembershipHistory {
   const lists = history.operations.filter(
     ({ input, outcome }) => input.kind === 'list' && outcome.status === 'ok',
@@ -74,14 +77,14 @@ function withLie(
   const victim = lists[pick % lists.length];
   const operations = history.operations.map((each): MembershipOperation => {
     if (each !== victim || each.outcome.status !== 'ok' || each.outcome.output.error !== null) return each;
-    const output = { error: null, members: lie(each.outcome.output.members ?? []) } as const;
+    const output = { error: null, members: corrupt(each.outcome.output.members ?? []) } as const;
     return { ...each, outcome: { status: 'ok', output } };
   });
   return { ...history, operations };
 }
 
-describe('histories of the membership', () => {
-  it('from one order are accepted, heard of or not', () => {
+describe('membership histories', () => {
+  it('from a real order are accepted, with or without lost responses', () => {
     fc.assert(
       fc.property(seeds, fc.boolean(), (seed, lost) => {
         const { verdict, violations } = checkMembership(realHistory(seed, 40, lost), options);
@@ -94,7 +97,7 @@ describe('histories of the membership', () => {
 
   it.each<readonly [string, (members: readonly MemberView[]) => readonly MemberView[]]>([
     ['a member too few', (members) => members.slice(1)],
-    ['a member that nobody added', (members) => [...members, { id: 'x', learner: false }]],
+    ['a member that was never added', (members) => [...members, { id: 'x', learner: false }]],
     [
       'a learner for a voter',
       (members) => members.map((each, at) => (at === 0 ? { ...each, learner: !each.learner } : each)),
@@ -104,10 +107,10 @@ describe('histories of the membership', () => {
       (members) => members.map((each, at) => (at === 0 ? { ...each, peerUrls: ['http://x'] } : each)),
     ],
     ['one member twice', (members) => [...members, ...members.slice(0, 1)]],
-  ])('that show %s are rejected', (_what, lie) => {
+  ])('that show %s are rejected', (_what, corrupt) => {
     fc.assert(
       fc.property(seeds, fc.nat(), (seed, pick) => {
-        expect(checkMembership(withLie(realHistory(seed, 25, false, 4), pick, lie), options).verdict).toBe(
+        expect(checkMembership(withAnomaly(realHistory(seed, 25, false, 4), pick, corrupt), options).verdict).toBe(
           'violation',
         );
       }),
@@ -115,7 +118,7 @@ describe('histories of the membership', () => {
     );
   });
 
-  it('are undecided where they go on with an id that nobody was told', () => {
+  it('are undecided if they use an id that no response reported', () => {
     const [added, gone] = [
       { input: { kind: 'add' as const }, outcome: { status: 'unknown' as const }, returnNs: null },
       {
@@ -138,7 +141,7 @@ describe('histories of the membership', () => {
     expect(checkMembership({ first, operations: [added], last }, options).verdict).toBe('linearizable');
   });
 
-  it('in which members end with different lists, or somebody comes back, are rejected', () => {
+  it('are rejected if members end with different lists or a removed member returns', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const history = realHistory(seed, 15, false, 4);

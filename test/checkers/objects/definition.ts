@@ -1,13 +1,16 @@
 /**
- * Small random histories of any object, and the definition to judge them by, word for word: is there an order of the operations, with any of
- * those without an answer left out, that respects real time and in which the object answers as the history says? It tries them all.
+ * Small random histories of any object, and a brute-force linearizability check as the reference. It tries
+ * every order that respects real time, with every subset of the operations without a response.
  */
 import { expect } from 'vitest';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 
-export interface Told<Input, Output> {
+export interface RecordedCall<Input, Output> {
   readonly input: Input;
-  /** Undefined: nobody heard, and it may have been done at any time after the call, or never. */
+  /**
+   * Undefined if no response arrived. The operation may then take effect at any time after its call, or
+   * never.
+   */
   readonly output: Output | undefined;
   readonly callNs: number;
   readonly returnNs: number;
@@ -15,24 +18,24 @@ export interface Told<Input, Output> {
 
 export interface Definition<State, Input, Output> {
   readonly initial: State;
-  /** All that the object may answer, with the states after it. */
-  readonly answers: (state: State, input: Input) => readonly (readonly [Output, State])[];
+  /** Every response that the object may give, each with the resulting state. */
+  readonly transitions: (state: State, input: Input) => readonly (readonly [Output, State])[];
 }
 
 export function hasOrder<State, Input, Output>(
-  { initial, answers }: Definition<State, Input, Output>,
-  history: readonly Told<Input, Output>[],
+  { initial, transitions }: Definition<State, Input, Output>,
+  history: readonly RecordedCall<Input, Output>[],
 ): boolean {
-  const isOver = (a: Told<Input, Output>, b: Told<Input, Output>): boolean =>
+  const isOver = (a: RecordedCall<Input, Output>, b: RecordedCall<Input, Output>): boolean =>
     a.output !== undefined && a.returnNs < b.callNs;
-  const extend = (left: readonly Told<Input, Output>[], state: State): boolean =>
+  const extend = (left: readonly RecordedCall<Input, Output>[], state: State): boolean =>
     left.every(({ output }) => output === undefined) ||
     left.some((operation) => {
       if (left.some((other) => isOver(other, operation))) return false;
       const rest = left.filter((other) => other !== operation);
-      const said = operation.output === undefined ? undefined : JSON.stringify(operation.output);
-      return answers(state, operation.input).some(
-        ([output, next]) => (said === undefined || JSON.stringify(output) === said) && extend(rest, next),
+      const expected = operation.output === undefined ? undefined : JSON.stringify(operation.output);
+      return transitions(state, operation.input).some(
+        ([output, next]) => (expected === undefined || JSON.stringify(output) === expected) && extend(rest, next),
       );
     });
   return extend(history, initial);
@@ -40,24 +43,24 @@ export function hasOrder<State, Input, Output>(
 
 export interface Sample<State, Input, Output> extends Definition<State, Input, Output> {
   readonly inputs: (draw: Draw, at: number) => Input;
-  /** Another answer; or another input, for those that answer nothing. */
-  readonly lie: (told: Told<Input, Output>, draw: Draw) => Partial<Told<Input, Output>>;
+  /** Returns a wrong response, or a different input for an operation that returns nothing. */
+  readonly corrupt: (recorded: RecordedCall<Input, Output>, draw: Draw) => Partial<RecordedCall<Input, Output>>;
 }
 
-/** Where an object may give any higher number it gives the next one. */
+/** With this many choices the object may return any higher number, and the generator picks the next one. */
 const choicesMax = 7;
 
-/** What really happened, with answers that got lost; every second one has a lie in it. */
+/** Generates a real history with some lost responses. Half of the histories get one mutation. */
 function smallHistory<State, Input, Output>(
-  { initial, answers, inputs, lie }: Sample<State, Input, Output>,
+  { initial, transitions, inputs, corrupt }: Sample<State, Input, Output>,
   draw: Draw,
   lostPer10: number,
-): Told<Input, Output>[] {
+): RecordedCall<Input, Output>[] {
   let state = initial;
   const spread = 1 + draw(6);
-  const history = Array.from({ length: 2 + draw(6) }, (_, at) => at).flatMap((at): Told<Input, Output>[] => {
+  const history = Array.from({ length: 2 + draw(6) }, (_, at) => at).flatMap((at): RecordedCall<Input, Output>[] => {
     const input = inputs(draw, at);
-    const possible = answers(state, input);
+    const possible = transitions(state, input);
     if (possible.length === 0) return [];
     const [output, next] = possible[draw(possible.length > choicesMax ? 1 : possible.length)] as readonly [
       Output,
@@ -69,13 +72,13 @@ function smallHistory<State, Input, Output>(
     return [{ input, output: isLost ? undefined : output, callNs, returnNs }];
   });
   const at = draw(2 * history.length);
-  return history.map((each, i) => (i === at ? { ...each, ...lie(each, draw) } : each));
+  return history.map((each, i) => (i === at ? { ...each, ...corrupt(each, draw) } : each));
 }
 
-/** That a judge says of so many small histories what the definition says. */
+/** Asserts that a checker agrees with the definition on many small histories. */
 export function expectAgreement<State, Input, Output>(
   sample: Sample<State, Input, Output>,
-  judge: (history: readonly Told<Input, Output>[]) => boolean,
+  check: (history: readonly RecordedCall<Input, Output>[]) => boolean,
   histories: number,
   lostPer10 = 2,
 ): void {
@@ -85,14 +88,17 @@ export function expectAgreement<State, Input, Output>(
     const history = smallHistory(sample, draw, lostPer10);
     const wanted = hasOrder(sample, history);
     seen[`${wanted}`]++;
-    if (judge(history) !== wanted)
+    if (check(history) !== wanted)
       throw new Error(`expected ${wanted} of\n${history.map((each) => JSON.stringify(each)).join('\n')}`);
   }
-  // Neither may be so rare that agreement on it means nothing.
+  // Both verdicts must be frequent enough for agreement to be meaningful.
   expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
 }
 
-/** The same where no order is asked for. `tried` makes a history, and gives it with what the definition and the judge say: whether it is right. */
+/**
+ * Like `expectAgreement`, for properties that need no order. `tried` returns a history, the definition's
+ * verdict and the checker's verdict.
+ */
 export function expectSame(
   histories: number,
   tried: (draw: Draw) => readonly [history: unknown, wanted: boolean, found: boolean],

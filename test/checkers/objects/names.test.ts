@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import type { ObjectOperation } from '../../../sim/checkers/history/operation.ts';
-import { type JudgeObject, objects } from '../../../sim/checkers/objects/models.ts';
+import { type ObjectChecker, objects } from '../../../sim/checkers/objects/models.ts';
 
 type Row = readonly [f: string, value: unknown, output?: unknown];
 
-/** One after the other, each by its own process. */
+/** Builds sequential operations, each by its own process. */
 function historyOf(rows: readonly Row[]): ObjectOperation[] {
   return rows.map(([f, value, output = null], at) => ({
     id: at + 1,
@@ -35,7 +35,7 @@ it.each<readonly [string, readonly Row[], string, string]>([
     'violation',
     'add(1) by client 1, at 0 ms, is missing from the last read',
   ],
-  ['set', [...adds, ['read', null, [0, 1, 7]]], 'violation', 'shows 7, which nobody asked to add'],
+  ['set', [...adds, ['read', null, [0, 1, 7]]], 'violation', 'shows 7, which was never added'],
   ['set', [...adds, ['read', null, [0, 1, 1]]], 'violation', 'shows 1 twice'],
   ['set', adds, 'unknown', ''],
   [
@@ -51,10 +51,10 @@ it.each<readonly [string, readonly Row[], string, string]>([
     'violation',
     'enqueue(1) by client 0, at 0 ms, never came out',
   ],
-  ['total-queue', [['dequeue', null, 2]], 'violation', 'took what nobody put in'],
+  ['total-queue', [['dequeue', null, 2]], 'violation', 'took an item that was never enqueued'],
   ['fifo-queue', [...puts, ['dequeue', null, 2]], 'violation', 'dequeue() = 2 by client 2'],
   ['unordered-queue', [...puts, ['dequeue', null, 2]], 'linearizable', ''],
-  // Answers that give back what was asked tell nothing, unless others tell more.
+  // Responses that echo their request are ignored, unless some response differs.
   [
     'counter',
     [
@@ -102,7 +102,7 @@ it.each<readonly [string, readonly Row[], string, string]>([
       ['generate', null, 1],
     ],
     'violation',
-    'was given an id that somebody had',
+    'got an id that was already issued',
   ],
   [
     'growing-ids',
@@ -151,8 +151,8 @@ it.each<readonly [string, readonly Row[], string, string]>([
     'violation',
     'release() by client 1',
   ],
-])('%s: %j is %s %s', (name, rows, wanted, sentence) => {
-  const { verdict, violations } = (objects[name] as JudgeObject)(historyOf(rows), { stepsMax: 10_000 });
+])('%s: %j is %s %s', (name, rows, wanted, message) => {
+  const { verdict, violations } = (objects[name] as ObjectChecker)(historyOf(rows), { stepsMax: 10_000 });
   expect(verdict).toBe(wanted);
-  expect(violations[0]?.message ?? '').toContain(sentence);
+  expect(violations[0]?.message ?? '').toContain(message);
 });

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { Call, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
 import { dataText, type Model } from '../../../sim/checkers/linearizability/model.ts';
-import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import * as models from '../../../sim/checkers/objects/models.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
-import { expectAgreement, type Sample, type Told } from './definition.ts';
+import { expectAgreement, type Sample, type RecordedCall } from './definition.ts';
 
 const budget = { stepsMax: 200_000 };
 
-function operationsOf(history: readonly Told<Call, unknown>[]): ObjectOperation[] {
+function operationsOf(history: readonly RecordedCall<Call, unknown>[]): ObjectOperation[] {
   return history.map(({ input, output, callNs, returnNs }, at) => ({
     id: at + 1,
     process: at,
@@ -22,18 +22,18 @@ function operationsOf(history: readonly Told<Call, unknown>[]): ObjectOperation[
   }));
 }
 
-/** An object in the plainest words: what it answers, and what it holds then. */
+/** A minimal reference implementation of an object: its responses and the resulting states. */
 interface Plain<State> {
   readonly initial: State;
-  readonly answers: (state: State, call: Call) => readonly (readonly [unknown, State])[];
+  readonly transitions: (state: State, call: Call) => readonly (readonly [unknown, State])[];
   readonly calls: (draw: Draw, at: number) => Call;
-  /** A wrong answer; undefined for calls that have none: then it lies about the time. */
-  readonly lie: (draw: Draw, call: Call) => unknown;
+  /** Returns a wrong response. Undefined for a call without a result, whose time is mutated instead. */
+  readonly corrupt: (draw: Draw, call: Call) => unknown;
 }
 
 const value = (draw: Draw): number => draw(3);
-const one = <State>(answer: unknown, state: State): readonly (readonly [unknown, State])[] => [
-  [answer, state],
+const one = <State>(response: unknown, state: State): readonly (readonly [unknown, State])[] => [
+  [response, state],
 ];
 const takesOf =
   (puts: string, takes: string) =>
@@ -41,14 +41,14 @@ const takesOf =
     draw(2) === 0 ? { f: puts, value: at } : { f: takes };
 const maybe = (draw: Draw, { value: put }: Call): unknown =>
   put !== undefined ? undefined : draw(4) === 0 ? null : draw(7);
-/** As good as all: more are never drawn. */
+/** Enough higher numbers to cover every one that can be drawn. */
 const above = (last: number): number[] => Array.from({ length: 8 }, (_, n) => last + n + 1);
 const holder = (draw: Draw): string => ['a', 'b'][draw(2)] as string;
 const lockCalls = (draw: Draw): Call => ({ f: draw(2) === 0 ? 'acquire' : 'release', by: holder(draw) });
 
 type AnyPlain = Plain<unknown>;
 
-/** Each knows its own states only. */
+/** Erases the state type. Each object only handles its own states. */
 function of<State>(object: Plain<State>): AnyPlain {
   return object as unknown as AnyPlain;
 }
@@ -63,7 +63,7 @@ const noLock: Lock = { holds: [], fences: -1 };
 function lock(owned: boolean, holdsMax: number, fenced: boolean): Plain<Lock> {
   return {
     initial: noLock,
-    answers: ({ holds, fences }, { f, by = '' }) => {
+    transitions: ({ holds, fences }, { f, by = '' }) => {
       const isHis = !owned || holds.includes(by);
       if (f === 'release')
         return holds.length > 0 && isHis
@@ -76,14 +76,14 @@ function lock(owned: boolean, holdsMax: number, fenced: boolean): Plain<Lock> {
       return possible.map((fence) => [fence, { holds: [...holds, by], fences: fence }] as const);
     },
     calls: lockCalls,
-    lie: (draw, { f }) => (draw(2) === 0 ? false : fenced && f === 'acquire' ? draw(6) : null),
+    corrupt: (draw, { f }) => (draw(2) === 0 ? false : fenced && f === 'acquire' ? draw(6) : null),
   };
 }
 
 const plain: Readonly<Record<string, AnyPlain>> = {
   registerModel: of<unknown>({
     initial: null,
-    answers: (held, { f, value: given }) => {
+    transitions: (held, { f, value: given }) => {
       if (f === 'read') return one(held, held);
       if (f === 'write') return one(null, given);
       const [old, next] = given as [unknown, unknown];
@@ -93,7 +93,7 @@ const plain: Readonly<Record<string, AnyPlain>> = {
       [{ f: 'read' }, { f: 'write', value: value(draw) }, { f: 'cas', value: [value(draw), value(draw)] }][
         draw(3)
       ] as Call,
-    lie: (draw, { f }) =>
+    corrupt: (draw, { f }) =>
       f === 'write' ? undefined : f === 'cas' ? draw(2) === 0 : [null, 0, 1, 2][draw(4)],
   }),
   mutex: of(lock(false, 1, false)),
@@ -102,32 +102,32 @@ const plain: Readonly<Record<string, AnyPlain>> = {
   fencedMutex: of(lock(true, 2, true)),
   queueModel: of<readonly unknown[]>({
     initial: [],
-    answers: (held, { f, value: given }) =>
+    transitions: (held, { f, value: given }) =>
       f === 'enqueue' ? one(null, [...held, given]) : one(held[0] ?? null, held.slice(1)),
     calls: takesOf('enqueue', 'dequeue'),
-    lie: maybe,
+    corrupt: maybe,
   }),
   stackModel: of<readonly unknown[]>({
     initial: [],
-    answers: (held, { f, value: given }) =>
+    transitions: (held, { f, value: given }) =>
       f === 'push' ? one(null, [...held, given]) : one(held.at(-1) ?? null, held.slice(0, -1)),
     calls: takesOf('push', 'pop'),
-    lie: maybe,
+    corrupt: maybe,
   }),
   bagModel: of<readonly unknown[]>({
     initial: [],
-    answers: (held, { f, value: given }) => {
+    transitions: (held, { f, value: given }) => {
       if (f === 'enqueue') return one(null, [...held, given]);
       return held.length === 0
         ? one(null, held)
         : held.map((each, at) => [each, held.toSpliced(at, 1)] as const);
     },
     calls: takesOf('enqueue', 'dequeue'),
-    lie: maybe,
+    corrupt: maybe,
   }),
   setModel: of<readonly unknown[]>({
     initial: [],
-    answers: (held, { f, value: given }) =>
+    transitions: (held, { f, value: given }) =>
       f === 'read'
         ? one(held, held)
         : one(
@@ -135,49 +135,49 @@ const plain: Readonly<Record<string, AnyPlain>> = {
             [...new Set([...held, given])].sort((a, b) => Number(a) - Number(b)),
           ),
     calls: (draw) => (draw(2) === 0 ? { f: 'read' } : { f: 'add', value: draw(4) }),
-    lie: (draw, { f }) => (f === 'add' ? undefined : [0, 1, 2, 3].filter(() => draw(2) === 0)),
+    corrupt: (draw, { f }) => (f === 'add' ? undefined : [0, 1, 2, 3].filter(() => draw(2) === 0)),
   }),
   counterModel: of<number>({
     initial: 0,
-    answers: (count, { f, value: by }) =>
+    transitions: (count, { f, value: by }) =>
       f === 'read' ? one(count, count) : one(null, count + (by as number)),
     calls: (draw) => (draw(2) === 0 ? { f: 'read' } : { f: 'add', value: draw(6) - 2 }),
-    lie: (draw, { f }) => (f === 'add' ? undefined : draw(8) - 2),
+    corrupt: (draw, { f }) => (f === 'add' ? undefined : draw(8) - 2),
   }),
   boundedCounter: of<number>({
     initial: 0,
-    answers: (count, { f, value: by }) => {
+    transitions: (count, { f, value: by }) => {
       if (f === 'read') return one(count, count);
       const next = count + (by as number);
       return next < 0 || next > 3 ? one(false, count) : one(null, next);
     },
     calls: (draw) => (draw(2) === 0 ? { f: 'read' } : { f: 'add', value: draw(6) - 2 }),
-    lie: (draw, { f }) => (f === 'read' ? draw(4) : draw(2) === 0 ? false : null),
+    corrupt: (draw, { f }) => (f === 'read' ? draw(4) : draw(2) === 0 ? false : null),
   }),
   semaphore: of<readonly string[]>({
     initial: [],
-    answers: (held, { f, by = '' }) => {
+    transitions: (held, { f, by = '' }) => {
       if (f === 'acquire') return held.length < 2 ? one(null, [...held, by]) : one(false, held);
       return held.includes(by) ? one(null, held.toSpliced(held.indexOf(by), 1)) : one(false, held);
     },
     calls: lockCalls,
-    lie: (draw) => (draw(2) === 0 ? false : null),
+    corrupt: (draw) => (draw(2) === 0 ? false : null),
   }),
   growingIdsModel: of<number>({
     initial: 0,
-    answers: (last) => above(last).map((id) => [id, id] as const),
+    transitions: (last) => above(last).map((id) => [id, id] as const),
     calls: () => ({ f: 'generate' }),
-    lie: (draw) => 1 + draw(7),
+    corrupt: (draw) => 1 + draw(7),
   }),
   multiRegisterModel: of<readonly unknown[]>({
     initial: [null, null],
-    answers: (held, { value: steps }) => {
+    transitions: (held, { value: steps }) => {
       const next = [...held];
-      const answer = (steps as [string, number, unknown][]).map(([f, key, given]) => {
+      const response = (steps as [string, number, unknown][]).map(([f, key, given]) => {
         if (f === 'w') next[key] = given;
         return [f, key, next[key]];
       });
-      return one(answer, next);
+      return one(response, next);
     },
     calls: (draw) => ({
       f: 'txn',
@@ -185,12 +185,12 @@ const plain: Readonly<Record<string, AnyPlain>> = {
         draw(2) === 0 ? ['r', draw(2), null] : ['w', draw(2), value(draw)],
       ),
     }),
-    lie: (draw, { value: steps }) =>
+    corrupt: (draw, { value: steps }) =>
       (steps as [string, number, unknown][]).map(([f, key, given]) => [f, key, f === 'r' ? draw(3) : given]),
   }),
   bank: of<Readonly<Record<string, number>>>({
     initial: { a: 2, b: 1 },
-    answers: (held, { f, value: transfer }) => {
+    transitions: (held, { f, value: transfer }) => {
       if (f === 'read') return one(held, held);
       const { from, to, amount } = transfer as { from: string; to: string; amount: number };
       const left = (held[from] as number) - amount;
@@ -204,11 +204,11 @@ const plain: Readonly<Record<string, AnyPlain>> = {
         ? { f: 'read' }
         : { f: 'transfer', value: { from, to: from === 'a' ? 'b' : 'a', amount: 1 + draw(2) } };
     },
-    lie: (draw, { f }) => (f === 'read' ? { a: draw(4), b: draw(4) } : draw(2) === 0 ? false : null),
+    corrupt: (draw, { f }) => (f === 'read' ? { a: draw(4), b: draw(4) } : draw(2) === 0 ? false : null),
   }),
 };
 
-const judged: Readonly<Record<string, Model<never, Call, unknown>>> = {
+const checked: Readonly<Record<string, Model<never, Call, unknown>>> = {
   registerModel: models.registerModel(),
   mutex: models.lockModel(),
   ownedMutex: models.lockModel({ owned: true }),
@@ -231,19 +231,19 @@ const judged: Readonly<Record<string, Model<never, Call, unknown>>> = {
   ),
 } as never;
 
-describe('small histories are judged as the definition says, by the search and without one', () => {
+describe('the search and the fast paths agree with the definition on small histories', () => {
   it.each(Object.keys(plain))('%s', (name) => {
-    const { initial, answers, calls, lie } = plain[name] as AnyPlain;
-    const model = judged[name] as Model<never, Call, unknown>;
-    // By the definition each id that nobody heard is tried eight times: 100,000 of these take over a minute.
+    const { initial, transitions, calls, corrupt } = plain[name] as AnyPlain;
+    const model = checked[name] as Model<never, Call, unknown>;
+    // The definition tries eight ids for each lost response, so 100,000 histories would take over a minute.
     const histories = runs(200, name === 'growingIdsModel' ? 30_000 : 100_000);
-    const search = judgeByModel(model);
+    const search = searchByModel(model);
     const sample: Sample<unknown, Call, unknown> = {
       initial,
-      answers,
+      transitions,
       inputs: (draw, at) => calls(draw, at),
-      lie: ({ input }, draw) => {
-        const output = lie(draw, input);
+      corrupt: ({ input }, draw) => {
+        const output = corrupt(draw, input);
         return output === undefined ? { callNs: 0, returnNs: 9 } : { output };
       },
     };

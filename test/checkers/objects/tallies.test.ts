@@ -1,14 +1,17 @@
-/** What asks for no order of the operations, against its promise word for word: all pairs, all subsets, all orders of what was written. */
+/**
+ * Compares the checks that need no linearization with brute-force definitions over all pairs, subsets and
+ * write orders.
+ */
 import { describe, it } from 'vitest';
 import type { ObjectOperation } from '../../../sim/checkers/history/operation.ts';
-import { type JudgeObject, objects } from '../../../sim/checkers/objects/models.ts';
+import { type ObjectChecker, objects } from '../../../sim/checkers/objects/models.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, ordersOf, subsetsOf, upTo } from './definition.ts';
 
 const histories = runs(500, 100_000);
 
-/** `shown`: the answer, in numbers. In the order of the calls; no two times are equal. */
+/** One operation. `shown` is its response as numbers. Rows are in call order, with distinct times. */
 interface Row {
   readonly f: string;
   readonly value: number;
@@ -18,23 +21,26 @@ interface Row {
   readonly to: number;
 }
 
-interface Promised {
-  /** What the readers are shown of the values that were written so far. */
+interface GuaranteeDefinition {
+  /** What a read returns, given the values written so far. */
   readonly shows: (written: number[], draw: Draw) => readonly number[];
   readonly holds: (writes: readonly Row[], reads: readonly Row[]) => boolean;
   readonly verbs?: readonly [write: string, read: string];
   readonly output?: (row: Row) => unknown;
-  /** Reads come when all writes are over. */
+  /** If true, reads start after all writes have ended. */
   readonly isFinal?: boolean;
-  readonly lie?: (shown: readonly number[], draw: Draw) => readonly number[];
+  readonly corrupt?: (shown: readonly number[], draw: Draw) => readonly number[];
 }
 
 const changed = (shown: readonly number[], draw: Draw): number[] =>
   shown.toSpliced(draw(shown.length + 1), draw(2), ...upTo(draw(2)).map(() => draw(5)));
 
-/** Writes of 1, 2, 3 and reads, the last row one of them. In every second history an answer has a number more, less or changed. */
+/**
+ * Generates writes of 1, 2, 3 and reads, ending with a read. In half of the histories one response has a
+ * number added, removed or changed.
+ */
 function historyOf(
-  { shows, lie = changed, isFinal = false, verbs: [write, read] = ['add', 'read'] }: Promised,
+  { shows, corrupt = changed, isFinal = false, verbs: [write, read] = ['add', 'read'] }: GuaranteeDefinition,
   draw: Draw,
 ): Row[] {
   const [count, written] = [2 + draw(5), [] as number[]];
@@ -49,8 +55,8 @@ function historyOf(
     return { f: write, value, status, shown: [], ...times };
   });
   const reads = rows.filter(({ f }) => f === read);
-  const liar = reads[draw(2 * reads.length)];
-  return rows.map((row) => (row === liar ? { ...row, shown: lie(row.shown, draw) } : row));
+  const target = reads[draw(2 * reads.length)];
+  return rows.map((row) => (row === target ? { ...row, shown: corrupt(row.shown, draw) } : row));
 }
 
 const sum = (all: readonly number[]): number => all.reduce((a, b) => a + b, 0);
@@ -60,13 +66,13 @@ const isBefore = (a: Row, b: Row): boolean => isOk(a) && a.to < b.from;
 const isUnique = (all: readonly number[]): boolean => new Set(all).size === all.length;
 const isPrefix = (part: readonly number[], whole: readonly number[]): boolean =>
   part.every((each, at) => each === whole[at]);
-/** All that may have been done: what was answered, and any of what was not. */
+/** Every possible set of applied writes: the completed ones plus any subset of the unknown ones. */
 const worldsOf = (writes: readonly Row[]): Row[][] =>
   subsetsOf(writes.filter(({ status }) => status !== 'fail')).filter((done) =>
     writes.every((each) => !isOk(each) || done.includes(each)),
   );
 
-const promises: Readonly<Record<string, Promised>> = {
+const promises: Readonly<Record<string, GuaranteeDefinition>> = {
   set: {
     shows: (written) => [...written],
     holds: (adds, reads) => {
@@ -107,7 +113,7 @@ const promises: Readonly<Record<string, Promised>> = {
     isFinal: true,
     shows: (written) => [...written],
     output: ({ shown }) => sum(shown),
-    // As Maelstrom's checker: each read by itself.
+    // Like Maelstrom's checker, check each read separately.
     holds: (adds, reads) =>
       reads.every(({ shown }) => worldsOf(adds).some((done) => sum(valuesOf(done)) === sum(shown))),
   },
@@ -120,7 +126,7 @@ const promises: Readonly<Record<string, Promised>> = {
       new Set(reads.map(({ shown }) => sum(shown) - shown.length)).size === 1,
   },
   comments: {
-    lie: (_shown, draw) => [2, 3].slice(draw(2), 2 + draw(2)),
+    corrupt: (_shown, draw) => [2, 3].slice(draw(2), 2 + draw(2)),
     isFinal: true,
     verbs: ['write', 'read'],
     shows: (written) => [...written],
@@ -143,14 +149,14 @@ const promises: Readonly<Record<string, Promised>> = {
   sequential: {
     shows: (written) => upTo(written.length),
     output: ({ shown }) => [3, 2, 1, 0].map((part) => (shown.includes(part) ? part : null)),
-    // Parts 0 to 3 were written in this order, and are looked for in the other.
+    // Parts 0 to 3 were written in that order and are read in reverse.
     holds: (_writes, reads) =>
       reads.every(({ shown }) => shown.every((part) => upTo(part % 4).every((each) => shown.includes(each)))),
   },
   watch: {
     verbs: ['write', 'watch'],
     isFinal: true,
-    // Each look is that of another watcher, and all have come to one revision.
+    // Each read belongs to a different watcher, and all reached the same revision.
     shows: (written) => [...written],
     output: ({ shown }) =>
       new Map<string, unknown>([
@@ -178,13 +184,13 @@ function operationOf(
 }
 
 function passes(name: string, history: readonly ObjectOperation[]): boolean {
-  return (objects[name] as JudgeObject)(history, { stepsMax: 0 }).verdict === 'linearizable';
+  return (objects[name] as ObjectChecker)(history, { stepsMax: 0 }).verdict === 'linearizable';
 }
 
-describe('small histories are judged as the definition of the promise says', () => {
-  it.each(Object.entries(promises))('%s', (name, promised) => {
-    const { holds, output = ({ shown }) => shown } = promised;
-    const told = (row: Row, at: number): ObjectOperation => {
+describe('small histories get the verdict that the definition of the guarantee gives', () => {
+  it.each(Object.entries(promises))('%s', (name, definitions) => {
+    const { holds, output = ({ shown }) => shown } = definitions;
+    const toOperation = (row: Row, at: number): ObjectOperation => {
       const { f, value, status, from, to } = row;
       return {
         ...operationOf(at, at, f, value, null),
@@ -194,26 +200,29 @@ describe('small histories are judged as the definition of the promise says', () 
       };
     };
     expectSame(histories, (draw) => {
-      const rows = historyOf(promised, draw);
+      const rows = historyOf(definitions, draw);
       const wanted = holds(
         rows.filter(({ value }) => value > 0),
         rows.filter(({ value }) => value === 0),
       );
-      return [rows, wanted, passes(name, rows.map(told))];
+      return [rows, wanted, passes(name, rows.map(toOperation))];
     });
   });
 
   it.each(['unique-ids', 'echo'])('%s', (name) => {
     expectSame(histories, (draw) => {
-      const asked = upTo(2 + draw(5));
-      const lied = draw(2 * asked.length);
-      const answers = asked.map((each) => (each === lied ? draw(7) : each));
-      const history = answers.map((answer, at) => operationOf(at, draw(3), name, at, answer));
-      return [answers, name === 'echo' ? isPrefix(answers, asked) : isUnique(answers), passes(name, history)];
+      const requests = upTo(2 + draw(5));
+      const mutated = draw(2 * requests.length);
+      const responses = requests.map((each) => (each === mutated ? draw(7) : each));
+      const history = responses.map((response, at) => operationOf(at, draw(3), name, at, response));
+      return [responses, name === 'echo' ? isPrefix(responses, requests) : isUnique(responses), passes(name, history)];
     });
   });
 
-  /** One log of which everybody was told the truth: senders in their order, consumers without a gap; and nothing before what was polled is missed. */
+  /**
+   * The definition: one log explains all responses. Each sender's messages are in order, consumers see no
+   * gaps, and no message before a polled one is missed.
+   */
   it('kafka', () => {
     expectSame(histories, (draw) => {
       const sent = upTo(2 + draw(3)).map((at) => ({ process: draw(2), offset: at, value: at }));
@@ -221,8 +230,8 @@ describe('small histories are judged as the definition of the promise says', () 
         sent.slice(0, draw(sent.length + 1)).map((each) => ({ ...each, process })),
       );
       const all = [...sent, ...polled];
-      const liar = all[draw(2 * all.length)];
-      if (liar !== undefined) liar[liar.process < 2 || draw(2) === 0 ? 'offset' : 'value'] = draw(5);
+      const target = all[draw(2 * all.length)];
+      if (target !== undefined) target[target.process < 2 || draw(2) === 0 ? 'offset' : 'value'] = draw(5);
       const seen = (offset: number): boolean => polled.some((each) => each.offset === offset);
       const inTurn = all.every((later, at) => {
         const before = all.slice(0, at).findLast(({ process }) => process === later.process);

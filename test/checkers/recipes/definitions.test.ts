@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import {
   checkPriorities,
   checkQueue,
@@ -31,20 +31,20 @@ import {
   expectSame,
   hasOrder,
   type Sample,
-  type Told,
+  type RecordedCall,
   upTo,
 } from '../objects/definition.ts';
 
 const histories = runs(1000, 100_000);
 const searched = runs(250, 100_000);
 
-/** Null: a dequeue. */
+/** A null input is a dequeue. */
 const queue: Sample<readonly string[], string | null, string | null> = {
   initial: [],
-  answers: (held, input) =>
+  transitions: (held, input) =>
     input !== null ? [[null, [...held, input]]] : [[held[0] ?? null, held.slice(1)]],
   inputs: (draw, at) => (draw(2) === 0 ? `v${at}` : null),
-  lie: ({ input }, draw) =>
+  corrupt: ({ input }, draw) =>
     input === null ? { output: draw(3) === 0 ? null : `v${draw(8)}` } : { callNs: 0, returnNs: 9 },
 };
 
@@ -53,7 +53,7 @@ function queueOperation({
   output,
   callNs,
   returnNs,
-}: Told<string | null, string | null>): QueueOperation {
+}: RecordedCall<string | null, string | null>): QueueOperation {
   const kind = input === null ? 'dequeue' : 'enqueue';
   return { kind, value: input ?? output ?? null, callNs, returnNs: output === undefined ? null : returnNs };
 }
@@ -65,23 +65,23 @@ interface Put {
 
 const priorityQueue: Sample<readonly Put[], Put | null, string | null> = {
   initial: [],
-  answers: (held, input) => {
+  transitions: (held, input) => {
     if (input !== null) return [[null, [...held, input]]];
     const first = held.reduce<Put | null>((a, b) => (a !== null && a.priority <= b.priority ? a : b), null);
     return [[first?.value ?? null, held.filter((each) => each !== first)]];
   },
   inputs: (draw, at) => (draw(2) === 0 ? { value: `v${at}`, priority: draw(3) } : null),
-  lie: queue.lie as Sample<readonly Put[], Put | null, string | null>['lie'],
+  corrupt: queue.corrupt as Sample<readonly Put[], Put | null, string | null>['corrupt'],
 };
 
-describe('small histories of any kind are judged as the definition says', () => {
+describe('the checker agrees with the definition on small histories', () => {
   it('of a queue', () => {
     const end = { input: null, output: null, callNs: 100, returnNs: 101 };
     expectAgreement(
       queue,
       (history) => {
         const operations = history.map(queueOperation);
-        // Who finds it empty when all is over finds it drained.
+        // A final dequeue that finds the queue empty is equivalent to `drained`.
         expect(checkQueue(operations, true).length === 0).toBe(hasOrder(queue, [...history, end]));
         return checkQueue(operations, false).length === 0;
       },
@@ -89,11 +89,11 @@ describe('small histories of any kind are judged as the definition says', () => 
     );
   });
 
-  it('of a queue that is given a value again', () => {
+  it('of a queue with repeated values', () => {
     const again: typeof queue = {
       ...queue,
       inputs: (draw) => (draw(2) === 0 ? `v${draw(2)}` : null),
-      lie: ({ input }, draw) =>
+      corrupt: ({ input }, draw) =>
         input === null
           ? { output: [null, 'v0', 'v1'][draw(3)] as string | null }
           : { callNs: 0, returnNs: 9 },
@@ -106,7 +106,7 @@ describe('small histories of any kind are judged as the definition says', () => 
         });
         const text = [{ type: 'recipe', recipe: 'queue', drained: false }, ...lines];
         const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
-        return judgeRecorded(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
+        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
       },
       searched,
     );
@@ -126,7 +126,7 @@ describe('small histories of any kind are judged as the definition says', () => 
         const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
         const byRules = checkPriorities(operations).length + taken.length;
         const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
-        // What breaks a rule has no order.
+        // A history that violates a rule must have no linearization.
         if (byRules > 0) expect(verdict).toBe('violation');
         return verdict === 'linearizable';
       },
@@ -137,9 +137,9 @@ describe('small histories of any kind are judged as the definition says', () => 
   it('of a lock with fencing tokens', () => {
     const tokens: Sample<number, null, number> = {
       initial: 0,
-      answers: (last) => [1, 2, 3, 4, 5, 6, 7, 8].map((by) => [last + by, last + by] as const),
+      transitions: (last) => [1, 2, 3, 4, 5, 6, 7, 8].map((by) => [last + by, last + by] as const),
       inputs: () => null,
-      lie: (_told, draw) => ({ output: 1 + draw(7) }),
+      corrupt: (_recorded, draw) => ({ output: 1 + draw(7) }),
     };
     expectAgreement(
       tokens,
@@ -154,28 +154,29 @@ describe('small histories of any kind are judged as the definition says', () => 
     );
   });
 
-  it('of transactions that tell their revisions', () => {
+  it('of transactions with revisions', () => {
     const draw = drawFrom(histories);
     const keys = ['x', 'y'];
     const revisions = [1, 2, 3, 4, 5];
     const some = (): string[] => keys.filter(() => draw(2) === 0);
     const seen = { true: 0, false: 0 };
     for (let i = 0; i < histories; i++) {
-      // What each revision wrote, and which of them had an answer.
+      // The keys that each revision wrote, and which transactions got a response.
       const wrote = revisions.map(some);
       const modOf = (key: string, until: number): number =>
         revisions.findLast((revision) => revision <= until && wrote[revision - 1]?.includes(key)) ?? 0;
-      const told = revisions.flatMap((revision): CommittedTransaction[] => {
+      const recorded = revisions.flatMap((revision): CommittedTransaction[] => {
         const writes = wrote[revision - 1] ?? [];
         const until = writes.length > 0 ? revision - 1 : revision;
         const reads = some().map((key) => ({ key, modRevision: modOf(key, until) }));
         return draw(3) === 0 ? [] : [{ revision, reads, writes }];
       });
-      const lied = draw(2 * told.length + 1);
-      const history = told.map((each, at) =>
-        at === lied ? { ...each, reads: [{ key: keys[draw(2)] as string, modRevision: draw(6) }] } : each,
+      const mutated = draw(2 * recorded.length + 1);
+      const history = recorded.map((each, at) =>
+        at === mutated ? { ...each, reads: [{ key: keys[draw(2)] as string, modRevision: draw(6) }] } : each,
       );
-      // By definition: somebody without an answer wrote something at the other revisions, such that all read what was there.
+      // The definition: transactions without a response can fill the other revisions so that every read is
+      // correct.
       const fits = (all: readonly (readonly string[])[]): boolean => {
         if (all.length < revisions.length) {
           const own = history.find(
@@ -202,7 +203,7 @@ describe('small histories of any kind are judged as the definition says', () => 
   });
 
   it('of balances', () => {
-    // All that three accounts can hold, when whoever has a coin may hand it to another.
+    // All balances of three accounts that are reachable by transferring single coins.
     const reached = new Map([['2,1,1', [2, 1, 1]]]);
     for (const amounts of reached.values())
       for (const from of upTo(3).filter((at) => amounts[at] !== 0))
@@ -213,9 +214,9 @@ describe('small histories of any kind are judged as the definition says', () => 
     const all = [...reached.values()];
     expectSame(histories, (draw) => {
       const seen = upTo(1 + draw(4)).map(() => all[draw(all.length)] as number[]);
-      const lied = draw(2 * seen.length);
+      const mutated = draw(2 * seen.length);
       const balances = seen.map((amounts, revision) => {
-        return { revision, amounts: amounts.map((each) => each + (revision === lied ? draw(3) - 1 : 0)) };
+        return { revision, amounts: amounts.map((each) => each + (revision === mutated ? draw(3) - 1 : 0)) };
       });
       const wanted = balances.every(({ amounts }) => reached.has(amounts.join()));
       return [balances, wanted, checkBalances(balances, 4).length === 0];
@@ -223,10 +224,10 @@ describe('small histories of any kind are judged as the definition says', () => 
   });
 
   it('of permissions', () => {
-    /** One administrator makes one change after the other; null: somebody tries. */
+    /** One administrator makes sequential changes. A null input is an access attempt. */
     const permission: Definition<boolean, boolean | null, boolean | null> = {
       initial: false,
-      answers: (allowed, input) => (input === null ? [[allowed, allowed]] : [[null, input]]),
+      transitions: (allowed, input) => (input === null ? [[allowed, allowed]] : [[null, input]]),
     };
     const draw = drawFrom(histories);
     const name = { user: 'u', key: 'k', access: 'read' } as const;
@@ -239,11 +240,11 @@ describe('small histories of any kind are judged as the definition says', () => 
       const callNs = draw(40);
       const attempt = { input: null, output: draw(2) === 0, callNs, returnNs: callNs + draw(12) };
       const wanted = hasOrder(permission, [...changes, attempt]);
-      const told = changes.map(({ input: allowed, output, ...times }): PermissionChange => {
+      const recorded = changes.map(({ input: allowed, output, ...times }): PermissionChange => {
         return { ...name, allowed, ...times, returnNs: output === undefined ? null : times.returnNs };
       });
       const { output: succeeded, ...times } = attempt;
-      const found = checkAuthWindows(told, [{ ...name, succeeded, ...times }]);
+      const found = checkAuthWindows(recorded, [{ ...name, succeeded, ...times }]);
       seen[`${wanted}`]++;
       expect(found.length === 0, JSON.stringify({ changes, attempt })).toBe(wanted);
     }
@@ -251,23 +252,23 @@ describe('small histories of any kind are judged as the definition says', () => 
   });
 
   it('of a membership', () => {
-    const members: Sample<readonly string[], Asked, Answer> = {
+    const members: Sample<readonly string[], MemberRequest, MemberResult> = {
       initial: ['0'],
-      answers: (held, { kind, id }) => {
+      transitions: (held, { kind, id }) => {
         if (kind === 'list') return [[held, held]];
         if (kind === 'remove') {
           const left = held.filter((each) => each !== id);
           return [held.includes(id) ? [left, left] : ['notFound', held]];
         }
-        // Ids are new each time.
+        // Ids are never reused.
         const more = [...held, id].sort(compareStrings);
         return held.includes(id) ? [] : [[more, more]];
       },
       inputs: (draw, at) => {
-        const kind = (['list', 'add', 'remove'] as const)[draw(3)] as Asked['kind'];
+        const kind = (['list', 'add', 'remove'] as const)[draw(3)] as MemberRequest['kind'];
         return { kind, id: kind === 'add' ? `${10 + at}` : draw(2) === 0 ? '0' : `${10 + draw(at + 1)}` };
       },
-      lie: ({ input }, draw) => {
+      corrupt: ({ input }, draw) => {
         const some = ['0', '10', '11', '12'].filter(() => draw(2) === 0);
         return { output: input.kind === 'remove' && draw(2) === 0 ? 'notFound' : some };
       },
@@ -277,7 +278,7 @@ describe('small histories of any kind are judged as the definition says', () => 
       (history) => {
         const operations = history.map(({ input, output, callNs, returnNs }, at): MembershipOperation => {
           const shown = typeof output === 'object' ? output.map((id) => ({ id, learner: false })) : null;
-          const answer: MembershipResponse =
+          const response: MembershipResponse =
             output === 'notFound' ? { error: output } : { error: null, members: shown, id: input.id };
           return {
             id: at + 1,
@@ -287,7 +288,7 @@ describe('small histories of any kind are judged as the definition says', () => 
             callSequence: 0,
             returnNs,
             returnSequence: 1,
-            outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output: answer },
+            outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output: response },
           };
         });
         const first = [{ id: '0', learner: false }];
@@ -301,10 +302,10 @@ describe('small histories of any kind are judged as the definition says', () => 
   });
 });
 
-interface Asked {
+interface MemberRequest {
   readonly kind: 'list' | 'add' | 'remove';
   readonly id: string;
 }
 
-/** The members then. */
-type Answer = readonly string[] | 'notFound';
+/** The resulting members. */
+type MemberResult = readonly string[] | 'notFound';

@@ -1,4 +1,4 @@
-/** What is held, taken or waited for: locks, queues, barriers. */
+/** Mutation tests for the lock, queue and barrier checkers. */
 import {
   checkBarrier,
   checkGate,
@@ -40,13 +40,13 @@ describeSensitivity('a lock with fencing tokens', {
       returnNs: 10 * n + 2,
       releasedNs: 10 * n + 8,
     })),
-    // Each uses it in time, and once more when the next has.
+    // Each owner uses its token while it holds the lock, and again after the next owner has.
     uses: upTo(size, (n) => [
       { resource: 'l', token: 5 * n, ns: 10 * n + 4, accepted: true },
       { resource: 'l', token: 5 * n, ns: 10 * n + 15, accepted: n === size - 1 },
     ]).flat(),
   }),
-  judge: ({ holds, uses }) => rulesOf(checkExclusion(holds, uses).violations),
+  check: ({ holds, uses }) => rulesOf(checkExclusion(holds, uses).violations),
   mutants: {
     'unique token': [
       ({ holds, uses }, pick) => {
@@ -86,7 +86,7 @@ describeSensitivity('a lock whose owners are alive', {
       fromNs: 10 * n,
       untilNs: 10 * n + 8,
     })),
-  judge: (holds) => rulesOf(checkSoleOwner(holds)),
+  check: (holds) => rulesOf(checkSoleOwner(holds)),
   mutants: {
     'one owner': [
       (holds, pick) =>
@@ -97,7 +97,7 @@ describeSensitivity('a lock whose owners are alive', {
   },
 });
 
-/** All is put, one after the other, then all is taken; before and after somebody finds nothing. */
+/** Enqueues all items in sequence, then dequeues them. A dequeue finds the queue empty before and after. */
 function queueOf(size: number): QueueOperation[] {
   const look = (callNs: number): QueueOperation => ({
     kind: 'dequeue',
@@ -128,7 +128,7 @@ const valuesOf = (operations: readonly QueueOperation[]): number => (operations.
 describeSensitivity('a queue', {
   numRuns,
   truth: queueOf,
-  judge: (operations) => rulesOf(checkQueue(operations, true)),
+  check: (operations) => rulesOf(checkQueue(operations, true)),
   mutants: {
     once: [
       (operations, pick) => {
@@ -177,7 +177,7 @@ describeSensitivity('a queue', {
 
 describeSensitivity('a priority queue', {
   numRuns,
-  // Two of each priority; the least urgent come first.
+  // Two items per priority, with the least urgent enqueued first.
   truth: (size): PriorityOperation[] => {
     const put = (n: number): PriorityOperation => ({
       kind: 'enqueue',
@@ -196,10 +196,10 @@ describeSensitivity('a priority queue', {
       })),
     ];
   },
-  judge: (operations) => rulesOf(checkPriorities(operations)),
+  check: (operations) => rulesOf(checkPriorities(operations)),
   mutants: {
     'most urgent first': [
-      // Taken last, never taken, or in the place of a less urgent one.
+      // An item is dequeued last, never, or swapped with a less urgent one.
       (operations, pick) => {
         const at = operations.length / 2 + (pick % (operations.length / 2 - 2));
         return changed(operations, at, (take) => ({ ...take, callNs: 5000, returnNs: 5005 }));
@@ -213,7 +213,7 @@ describeSensitivity('a priority queue', {
   },
 });
 
-/** What was taken as number `n` and the next is taken the other way round. */
+/** Swaps the results of dequeue `n` and the next one. */
 function exchanged(operations: readonly PriorityOperation[], n: number): PriorityOperation[] {
   const at = operations.length / 2 + n;
   const [a, b] = [operations[at], operations[at + 1]] as [PriorityOperation, PriorityOperation];
@@ -237,7 +237,7 @@ describeSensitivity('a barrier', {
       returnNs: 10 * count + ((seed + n) % 7),
     })),
   }),
-  judge: ({ passages, count }) => rulesOf(checkBarrier(passages, count)),
+  check: ({ passages, count }) => rulesOf(checkBarrier(passages, count)),
   mutants: {
     'all came': [
       ({ passages, count }, pick) => ({ count, passages: without(passages, pick % count) }),
@@ -248,7 +248,7 @@ describeSensitivity('a barrier', {
           returnNs: 10 * (count - 1) - 1,
         })),
       }),
-      // One comes under another's name.
+      // One participant arrives under another's name.
       ({ passages, count }, pick) => ({
         count,
         passages: changed(passages, pick % count, (each) => ({
@@ -281,7 +281,7 @@ describeSensitivity('a gate', {
       returnNs: 100 * n + 55,
     })),
   }),
-  judge: ({ closures, crossings }) => rulesOf(checkGate(closures, crossings)),
+  check: ({ closures, crossings }) => rulesOf(checkGate(closures, crossings)),
   mutants: {
     closed: [
       ({ closures, crossings }, pick) => ({

@@ -1,4 +1,4 @@
-/** Nobody sees or changes what their role excludes, and nobody is refused what it includes. */
+/** Mutation tests for the permission checker: access is neither wrongly allowed nor wrongly denied. */
 import {
   type Attempt,
   checkAuthWindows,
@@ -12,7 +12,7 @@ interface Permissions {
   readonly attempts: readonly Attempt[];
 }
 
-/** An attempt while it was allowed (even ones), or while it was not. */
+/** Picks an attempt made while access was allowed (even indexes) or denied (odd indexes). */
 function attemptOf({ attempts }: Permissions, pick: number, isAllowed: boolean): number {
   const at = 2 * (pick % (attempts.length >> 1));
   return isAllowed ? at : at + 1;
@@ -22,14 +22,14 @@ function trying(permissions: Permissions, at: number, change: (attempt: Attempt)
   return { ...permissions, attempts: changed(permissions.attempts, at, change) };
 }
 
-/** It came as much later as the next change did. */
+/** Delays an attempt past the next permission change. */
 const later = (each: Attempt): Attempt => ({
   ...each,
   callNs: each.callNs + 100,
   returnNs: each.callNs + 120,
 });
 
-describeSensitivity('permissions that come and go', {
+describeSensitivity('a history of granted and revoked permissions', {
   numRuns: runs(40, 2000),
   truth: (size): Permissions => ({
     changes: Array.from({ length: 2 * size }, (_, n) => ({
@@ -49,14 +49,14 @@ describeSensitivity('permissions that come and go', {
       returnNs: 100 * n + 60,
     })),
   }),
-  judge: ({ changes, attempts }) => rulesOf(checkAuthWindows(changes, attempts)),
+  check: ({ changes, attempts }) => rulesOf(checkAuthWindows(changes, attempts)),
   mutants: {
     'no window': [
       (all, pick) => trying(all, attemptOf(all, pick, false), (each) => ({ ...each, succeeded: true })),
       (all, pick) => trying(all, attemptOf(all, pick, true), later),
       (all, pick) => trying(all, attemptOf(all, pick, true), (each) => ({ ...each, access: 'write' })),
       (all, pick) => trying(all, attemptOf(all, pick, true), (each) => ({ ...each, user: 'v' })),
-      // A serializable read may be as old as its member, but nobody ever allowed this one.
+      // A serializable read may use stale permissions, but this key was never allowed.
       (all, pick) =>
         trying(all, attemptOf(all, pick, true), (each) => ({ ...each, key: 'other', serializable: true })),
       ({ changes, attempts }) => ({ attempts, changes: without(changes, 0) }),

@@ -35,7 +35,7 @@ describe('mutual exclusion by fencing token', () => {
     accepted,
   });
 
-  it('accepts owners one after the other, and two that overlap, which nobody promised not to', () => {
+  it('accepts sequential owners, and overlapping ones, which no guarantee excludes', () => {
     const holds = [hold('a', 5, 0, 1, 10), hold('b', 7, 2, 11, 20)];
     expect(checkExclusion(holds, [use(5, 2), use(7, 12)])).toEqual({ violations: [], overlaps: 0 });
     const paused = [hold('a', 5, 0, 1, null), hold('b', 7, 2, 11, 20)];
@@ -45,7 +45,7 @@ describe('mutual exclusion by fencing token', () => {
     });
   });
 
-  it('rejects a token given twice, tokens that go back, and a lower one accepted after a higher', () => {
+  it('rejects a duplicate token, decreasing tokens, and a lower token accepted after a higher one', () => {
     expect(rules(checkExclusion([hold('a', 5, 0, 1, 3), hold('b', 5, 4, 5, 6)], []).violations)).toEqual([
       'unique token',
     ]);
@@ -69,13 +69,13 @@ describe('a queue', () => {
     returnNs: number | null = callNs + 1,
   ): QueueOperation => ({ kind: 'dequeue', value, callNs, returnNs });
 
-  it('is accepted with concurrent puts in any order and lost answers', () => {
+  it('is accepted with concurrent enqueues in any order and lost responses', () => {
     expect(checkQueue([put('a', 0), put('b', 10), take('a', 20), take('b', 30)], true)).toEqual([]);
     expect(checkQueue([put('a', 0, 50), put('b', 10, 50), take('b', 60), take('a', 70)], true)).toEqual([]);
     expect(checkQueue([put('a', 0), put('b', 10, null), take(null, 20, null)], true)).toEqual([]);
   });
 
-  it('is rejected for what is taken twice, never put, lost, or out of order', () => {
+  it('is rejected if an item is dequeued twice, never enqueued, lost or out of order', () => {
     expect(rules(checkQueue([put('a', 0), take('a', 10), take('a', 20)], true))).toEqual(['once']);
     expect(rules(checkQueue([take('a', 10)], true))).toEqual(['no inventions']);
     expect(rules(checkQueue([put('a', 20), take('a', 10)], true))).toEqual(['no inventions']);
@@ -85,12 +85,12 @@ describe('a queue', () => {
     ]);
   });
 
-  it('is rejected where somebody found it empty that was not', () => {
+  it('is rejected if it is wrongly reported empty', () => {
     const none = take(null, 20, 30);
     expect(checkQueue([none], true)).toEqual([]);
     expect(rules(checkQueue([put('a', 0), none, take('a', 40)], true))).toEqual(['not empty']);
     expect(rules(checkQueue([put('a', 0), none], false))).toEqual(['not empty']);
-    // It may have come, or gone, in the meantime.
+    // The item may have been enqueued later, or dequeued earlier.
     expect(checkQueue([put('a', 0, 25), none, take('a', 40)], true)).toEqual([]);
     expect(checkQueue([put('a', 0, null), none, take('a', 40)], true)).toEqual([]);
     expect(checkQueue([put('a', 0), none, take('a', 25, 50)], true)).toEqual([]);
@@ -120,7 +120,7 @@ describe('permissions', () => {
   });
   const changes = [change(true, 10, 20), change(false, 50, 60)];
 
-  it('hold from some moment of their change on', () => {
+  it('take effect at some instant during their change', () => {
     const fine = [
       attempt(false, 0, 5),
       attempt(true, 15, 16),
@@ -135,7 +135,7 @@ describe('permissions', () => {
     ).toEqual([]);
   });
 
-  it('of serializable reads are as old as what they show, but were given at some time', () => {
+  it('of serializable reads may be stale, but must have been granted at some time', () => {
     const old = { ...attempt(true, 70, 80), serializable: true };
     expect(checkAuthWindows(changes, [old])).toEqual([]);
     expect(rules(checkAuthWindows(changes, [{ ...old, key: 'other' }]))).toEqual(['no window']);

@@ -1,4 +1,4 @@
-/** What is seen and agreed on: leaders, contents, who is registered, transactions. */
+/** Mutation tests for the checkers of election observers, followers, service discovery and transactions. */
 import {
   checkRegistrations,
   type Registration,
@@ -22,15 +22,15 @@ import { changed, describeSensitivity, rulesOf, swapped, upTo, without } from '.
 const numRuns = runs(40, 2000);
 
 interface Election {
-  readonly said: readonly Proclamation[];
+  readonly proclamations: readonly Proclamation[];
   readonly seen: readonly ObservedLeader[];
 }
 
 describeSensitivity('what observers of an election see', {
   numRuns,
-  // Each leader says two things.
+  // Each leader proclaims two values.
   truth: (size): Election => ({
-    said: upTo(size, (n) => ({ election: 'e', value: `v${n}` })),
+    proclamations: upTo(size, (n) => ({ election: 'e', value: `v${n}` })),
     seen: upTo(size, (n) => ({
       election: 'e',
       value: `v${n}`,
@@ -39,24 +39,24 @@ describeSensitivity('what observers of an election see', {
       modRevision: 20 + n,
     })),
   }),
-  judge: ({ said, seen }) => rulesOf(checkObservers(said, seen)),
+  check: ({ proclamations, seen }) => rulesOf(checkObservers(proclamations, seen)),
   mutants: {
     'leaders in order': [
-      ({ said, seen }, pick) => ({ said, seen: swapped(seen, 1 + 2 * (pick % ((seen.length - 1) >> 1))) }),
-      ({ said, seen }, pick) => ({
-        said,
+      ({ proclamations, seen }, pick) => ({ proclamations, seen: swapped(seen, 1 + 2 * (pick % ((seen.length - 1) >> 1))) }),
+      ({ proclamations, seen }, pick) => ({
+        proclamations,
         seen: changed(seen, pick % (seen.length - 1), (each) => ({ ...each, token: 1000 })),
       }),
     ],
     'never back': [
-      ({ said, seen }, pick) => ({ said, seen: swapped(seen, 2 * (pick % (seen.length >> 1))) }),
+      ({ proclamations, seen }, pick) => ({ proclamations, seen: swapped(seen, 2 * (pick % (seen.length >> 1))) }),
     ],
     'no inventions': [
-      ({ said, seen }, pick) => ({
-        said,
+      ({ proclamations, seen }, pick) => ({
+        proclamations,
         seen: changed(seen, pick % seen.length, (each) => ({ ...each, value: 'other' })),
       }),
-      ({ said, seen }, pick) => ({ seen, said: without(said, pick % said.length) }),
+      ({ proclamations, seen }, pick) => ({ seen, proclamations: without(proclamations, pick % proclamations.length) }),
     ],
   },
 });
@@ -76,7 +76,7 @@ describeSensitivity('followers of a prefix', {
     })),
     last: { content: `c${size - 1}`, followers: ['f', 'g'] },
   }),
-  judge: ({ views, last }) => rulesOf(checkFollowers(views, last)),
+  check: ({ views, last }) => rulesOf(checkFollowers(views, last)),
   mutants: {
     'never back': [
       ({ views, last }, pick) => {
@@ -102,7 +102,7 @@ interface Registry {
   readonly sightings: readonly Sighting[];
 }
 
-/** Changes when the watcher saw somebody go. */
+/** Shifts the time at which the watcher saw an instance removed. */
 function gone({ registrations, sightings }: Registry, pick: number, byNs: number): Registry {
   const at = 1 + 2 * (pick % registrations.length);
   return { registrations, sightings: changed(sightings, at, (each) => ({ ...each, ns: each.ns + byNs })) };
@@ -123,7 +123,7 @@ describeSensitivity('registrations', {
       { watcher: 'w', instance: `i${n}`, listed: false, ns: 1000 * n + 155 },
     ]).flat(),
   }),
-  judge: ({ registrations, sightings }) =>
+  check: ({ registrations, sightings }) =>
     rulesOf(checkRegistrations(registrations, sightings, { calmNs: 0, slackNs: 10 })),
   mutants: {
     'not before its time': [
@@ -171,7 +171,7 @@ function reading(
 describeSensitivity('transactions', {
   numRuns,
   truth: serial,
-  judge: (transactions) => rulesOf(checkTransactions(transactions)),
+  check: (transactions) => rulesOf(checkTransactions(transactions)),
   mutants: {
     serializable: [
       (transactions, pick) => {
@@ -179,7 +179,7 @@ describeSensitivity('transactions', {
         const at = late[pick % Math.max(1, late.length)];
         return at === undefined ? null : reading(transactions, at, (modRevision) => modRevision - 1);
       },
-      // It commits behind a change of what it read.
+      // A transaction commits after a key that it read was changed.
       (transactions, pick) => {
         const { reads } = transactions[pick % transactions.length] as CommittedTransaction;
         const next = transactions.length + 2;
@@ -207,7 +207,7 @@ const sum = 20;
 describeSensitivity('balances', {
   numRuns,
   truth: (size): Balance[] => upTo(size, (n) => ({ revision: n, amounts: [n, sum - n] })),
-  judge: (balances) => rulesOf(checkBalances(balances, sum)),
+  check: (balances) => rulesOf(checkBalances(balances, sum)),
   mutants: {
     'the sum': [
       (balances, pick) =>

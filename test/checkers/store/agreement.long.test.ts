@@ -6,23 +6,23 @@ import * as store from '../../../sim/services/etcd/checkers/store/check.ts';
 import { PackedHistory } from '../../../sim/services/etcd/checkers/store/packed_history.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom, realHistory } from '../linearizability/histories.ts';
-import { lies } from '../linearizability/lies.ts';
+import { anomalies } from '../linearizability/anomalies.ts';
 import { expectAgreement } from './agreement.ts';
 import { realStoreHistory, recordStoreHistory } from './real_store.ts';
-import { storeLies } from './store_lies.ts';
+import { storeAnomalies } from './store_anomalies.ts';
 import { toEtcdOperation } from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
 
 const histories = runs(200, 20_000);
 
 describe('small histories of the whole store', () => {
-  it('are judged as the definition says', () => {
+  it('get the verdict of the definition', () => {
     const seen = expectAgreement(1, histories);
-    // Neither verdict may be so rare that agreement on it means nothing.
+    // Both verdicts must be frequent enough for agreement to be meaningful.
     expect(seen.linearizable).toBeGreaterThan(histories / 20);
     expect(seen.violation).toBeGreaterThan(histories / 20);
   });
 
-  it('are judged as the definition says where ranges sort and filter', () => {
+  it('get the verdict of the definition with sorted and filtered ranges', () => {
     const count = runs(100, 20_000);
     const seen = expectAgreement(1, count, true);
     expect(seen.linearizable).toBeGreaterThan(count / 20);
@@ -43,8 +43,8 @@ const shape = {
   rich: true,
 };
 
-describe('histories with a real order behind them', () => {
-  it('are accepted, with leases, compactions, ranges and lost answers', () => {
+describe('histories generated from a real order', () => {
+  it('are accepted, with leases, compactions, ranges and lost responses', () => {
     for (let seed = 1; seed <= runs(2, 10); seed++) {
       const operations = realStoreHistory(shape, drawFrom(seed));
       const report = checkStore({ operations, watches: [] }, { stepsMax: 200_000 });
@@ -52,18 +52,18 @@ describe('histories with a real order behind them', () => {
     }
   });
 
-  it.each(Object.keys(storeLies))('are rejected with one lie in them: %s', (name) => {
+  it.each(Object.keys(storeAnomalies))('are rejected with one injected anomaly: %s', (name) => {
     const tries = runs(3, 100);
-    let planted = 0;
+    let injected = 0;
     const property = fc.property(
       fc.integer({ min: 1, max: 2 ** 30 }),
       fc.integer({ min: 1, max: 10 }),
       (seed, clients) => {
         const draw = drawFrom(seed);
         const real = realStoreHistory({ ...shape, operations: 600, clients, unknownPer1000: 0 }, draw);
-        const operations = storeLies[name]?.(real, draw) ?? null;
+        const operations = storeAnomalies[name]?.(real, draw) ?? null;
         if (operations === null) return;
-        planted++;
+        injected++;
         const { verdict, violation } = checkStore({ operations, watches: [] }, { stepsMax: 200_000 });
         expect(verdict).toBe('violation');
         expect(violation?.message).not.toBe('');
@@ -71,11 +71,11 @@ describe('histories with a real order behind them', () => {
       },
     );
     fc.assert(property, { numRuns: tries });
-    expect(planted).toBeGreaterThan(tries / 4);
+    expect(injected).toBeGreaterThan(tries / 4);
   });
 });
 
-describe('revisions that nobody says they made', () => {
+describe('revisions that no response claims', () => {
   it.each([
     [5, 1],
     [20, 10],
@@ -103,13 +103,14 @@ describe('revisions that nobody says they made', () => {
     [22, 20_000, 100],
     [118, 20_000, 100],
     [7, 80_000, 100],
-    // So many can have been changed at a revision that only some are looked at.
+    // With this many keys, the search samples the candidates.
     [2, 40_000, 40_000],
   ] as const;
   it.each(sizes.slice(0, runs(1, sizes.length)))(
     'take about one step each: seed %i, %i operations, %i keys',
     (seed, operations, keys) => {
-      // By the most urgent change alone the first two take 109 and 14 steps each: keys are left alone in between.
+      // Earliest deadline first alone needs 109 and 14 steps per slot for the first two, because keys have
+      // unchanged intervals.
       const size = { ...shape, operations, clients: 50, keys, unknownPer1000: 50, rich: false };
       const packed = new PackedHistory(operations);
       recordStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed), (operation) =>
@@ -125,16 +126,16 @@ describe('revisions that nobody says they made', () => {
     ['a swap is planned while its key is as it expects', 14, 100],
     ['a key is changed at the revision that a swap expects', 18, 50],
     ['who can be there by then is planned for it', 32, 100],
-    ['a key that nobody can delete before it is seen to be absent is not put', 24, 50],
-  ])('are filled with a fifth of the operations unanswered, for %s', (_why, seed, clients) => {
-    // Without that 20,000 steps are not enough.
+    ['a key that no operation can delete before it is seen to be absent is not put', 24, 50],
+  ])('are filled when a fifth of the operations have no response, for %s', (_why, seed, clients) => {
+    // Without the candidate heuristics, 20,000 steps are not enough.
     const size = { ...shape, operations: 4000, clients, keys: 100, unknownPer1000: 200, rich: false };
     const operations = realStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed));
     const { verdict } = checkStore({ operations, watches: [] }, { stepsMax: 2000 });
     expect(verdict).toBe('linearizable');
   });
 
-  it('are filled with what the disks hold, whatever kind of request it is', () => {
+  it('are filled from the WAL entries, for every kind of request', () => {
     const put = (id: number, ns: number, key: string, revision: number | null): EtcdOperation => ({
       id,
       process: id,
@@ -160,7 +161,7 @@ describe('revisions that nobody says they made', () => {
 });
 
 describe('histories of single keys with revisions', () => {
-  it('are judged alike by values and by revisions', () => {
+  it('get the same verdict by values and by revisions', () => {
     const seen = { linearizable: 0, violation: 0 };
     for (let seed = 1; seed <= 60; seed++) {
       const draw = drawFrom(seed);
@@ -173,14 +174,14 @@ describe('histories of single keys with revisions', () => {
         revisions: true,
       };
       const real = realHistory(size, draw);
-      const lie = Object.values(lies)[draw(10)];
-      const history = lie === undefined ? real : (lie(real, draw) ?? real);
+      const inject = Object.values(anomalies)[draw(10)];
+      const history = inject === undefined ? real : (inject(real, draw) ?? real);
       const wanted = checkLinearizability(history, { stepsMax: 1_000_000 }).verdict;
       const report = store.checkStore(
         { operations: history.map(toEtcdOperation), watches: [] },
         { stepsMax: 100_000 },
       );
-      // The planted reads and writes carry no revisions: then only values can tell.
+      // Injected reads and writes carry no revisions, so only the check by values applies.
       if (report.verdict === 'inapplicable') continue;
       expect(report.verdict, `seed ${seed}`).toBe(wanted);
       seen[wanted as keyof typeof seen]++;

@@ -5,7 +5,10 @@ import { mutate } from './mutate.ts';
 import { hasStoreOrder } from './naive_store.ts';
 import { realStoreHistory } from './real_store.ts';
 
-/** Judges small histories of the whole store, two thirds of them changed somewhere, and tries all their orders. `sorts`: full of ranges that sort and filter. */
+/**
+ * Compares the store check with a brute-force search on small histories, two thirds of them mutated. With
+ * `sorts`, many ranges sort and filter.
+ */
 export function expectAgreement(
   fromSeed: number,
   toSeed: number,
@@ -25,7 +28,7 @@ export function expectAgreement(
       swaps: draw(20),
       deletes: draw(20),
       rich: draw(3) > 0,
-      // Half of them are full of what is rare.
+      // Half of the histories favour rare operations.
       ...(draw(2) === 0 ? { puts: 15, gets: 5, swaps: 0, deletes: 5, rich: true } : {}),
       ...(draw(4) === 0 ? { puts: 5, gets: 5, swaps: 0, deletes: 0, rich: true, leases: true } : {}),
       ...(sorts ? { puts: 25, gets: 3, swaps: 2, deletes: 3, keys: 1 + draw(4), rich: true, sorts } : {}),
@@ -47,7 +50,7 @@ export function expectAgreement(
   return seen;
 }
 
-/** Some reads may be answered by a member that is behind, and some grants name no revision. */
+/** Makes some reads serializable, and strips the revision from some grants. */
 function weakened(operation: EtcdOperation, draw: Draw): EtcdOperation {
   const { input, outcome } = operation;
   if (input.kind === 'range' && input.revision === undefined && draw(3) === 0)

@@ -10,7 +10,7 @@ import {
   type WatchRecord,
 } from '../plain_history.ts';
 
-/** Operations one after the other; those without an answer stay open. */
+/** Builds sequential operations. Those without a response stay open. */
 function sequence(steps: readonly (readonly [EtcdRequest, EtcdResponse | null])[]): EtcdOperation[] {
   return steps.map(([input, output], at) => ({
     id: at + 1,
@@ -29,7 +29,7 @@ const check = (operations: EtcdOperation[], watches: WatchRecord[] = []): StoreR
 
 const put = (key: string, value: string): EtcdRequest => ({ kind: 'put', key, value });
 
-describe('what was there before a change', () => {
+describe('the previous pair of a change', () => {
   const steps = (value: string): EtcdOperation[] =>
     sequence([
       [put('x', 'a'), null],
@@ -43,18 +43,18 @@ describe('what was there before a change', () => {
   it.each([
     ['a', [1, 3]],
     ['b', [2, 3]],
-  ])('tells which of two puts without an answer was done: %s', (value, order) => {
+  ])('reveals which of two open puts took effect: %s', (value, order) => {
     expect(check(steps(value)).order()).toEqual(order);
   });
 
-  it('is a violation if nobody can have put it there', () => {
+  it('is a violation if no operation can have written it', () => {
     expect(check(steps('z')).verdict).toBe('violation');
   });
 
   it.each([
     ['a', [1, 3]],
     ['b', [2, 3]],
-  ])('tells it where a watcher heard it: %s', (value, order) => {
+  ])('also reveals that in a watch event: %s', (value, order) => {
     const operations = sequence([
       [put('x', 'a'), null],
       [put('x', 'b'), null],
@@ -80,15 +80,15 @@ describe('what was there before a change', () => {
     const report = check(operations, [watch]);
     expect(report.order()).toEqual(order);
     expect(checkWatches({ operations, watches: [watch] }, report.changes()).verdict).toBe('passed');
-    // What no order explains is the watcher's mistake, and the store's check goes on without it.
-    const lied = { ...event, prevKv: { ...prevKv, value: 'z' } };
-    const liar = {
+    // An event that no order explains is a watch violation, so the store check ignores it.
+    const mutated = { ...event, prevKv: { ...prevKv, value: 'z' } };
+    const target = {
       ...watch,
-      responses: [{ ...watch.responses[0], events: [lied] }],
+      responses: [{ ...watch.responses[0], events: [mutated] }],
     } as unknown as WatchRecord;
-    const without = check(operations, [liar]);
+    const without = check(operations, [target]);
     expect(without.verdict).toBe('linearizable');
-    expect(checkWatches({ operations, watches: [liar] }, without.changes()).verdict).toBe('violation');
+    expect(checkWatches({ operations, watches: [target] }, without.changes()).verdict).toBe('violation');
   });
 });
 
@@ -122,14 +122,14 @@ describe('reads of older states in a txn', () => {
     [2, 'b', 'violation'],
     [3, 'a', 'violation'],
     [3, null, 'violation'],
-    // Its own revision is not there yet.
+    // A txn cannot read its own revision.
     [4, 'c', 'violation'],
-  ])('at revision %i told %s: %s', (revision, value, verdict) => {
+  ])('at revision %i returning %s: %s', (revision, value, verdict) => {
     expect(check(txn(revision, value)).verdict).toBe(verdict);
   });
 });
 
-describe('puts that keep something', () => {
+describe('puts with ignoreValue or ignoreLease', () => {
   const keep: KeepingPut = { kind: 'put', key: 'x', value: '', lease: '0', ignoreValue: true };
   const get: EtcdRequest = { kind: 'range', key: 'x' };
   const shows = (value: string, modRevision: number, version: number): EtcdResponse => ({
@@ -145,13 +145,13 @@ describe('puts that keep something', () => {
     expect(check(sequence([first, [keep, kept], [get, shows('', 3, 2)]])).verdict).toBe('violation');
   });
 
-  it('need a key that is there', () => {
+  it('need an existing key', () => {
     const { violation } = check(sequence([[keep, { kind: 'put', revision: 2 }]]));
     expect(violation?.message).toContain('put(x, its value kept)');
     expect(violation?.message).toContain('x is absent, so that there is nothing to keep');
   });
 
-  it('tell by what they kept which of two puts without an answer was done', () => {
+  it('reveal through the kept value which of two open puts took effect', () => {
     const steps = (value: string): EtcdOperation[] =>
       sequence([
         [put('x', 'a'), null],
@@ -164,7 +164,7 @@ describe('puts that keep something', () => {
     expect(check(steps('c')).verdict).toBe('violation');
   });
 
-  it('keep the lease: its end takes the key along', () => {
+  it('keep the lease, so that its end deletes the key', () => {
     const leased: EtcdRequest = { kind: 'put', key: 'x', value: 'a', lease: '7' };
     const again: KeepingPut = { kind: 'put', key: 'x', value: 'b', lease: '0', ignoreLease: true };
     const steps = (last: EtcdRequest): EtcdOperation[] =>

@@ -44,14 +44,14 @@ class Writer {
 const history = (): Writer => new Writer();
 
 describe('explanations by revisions', () => {
-  it('of an answer from the past name the two and the edge in real time', () => {
+  it('of a stale response name both operations and their real-time edge', () => {
     const { violation } = history()
       .put(0, 10, 'x', 'a', 2)
       .put(20, 30, 'x', 'b', 3)
       .get(40, 50, 'x', 'a', 2, 2)
       .check();
     expect(violation?.message).toBe(
-      'get(x) = "a" by c3 was answered at revision 2 although it began at 40 ms, after put(x, "b") by c2 had returned revision 3 at 30 ms',
+      'get(x) = "a" by c3 returned revision 2 although it began at 40 ms, after put(x, "b") by c2 had returned revision 3 at 30 ms',
     );
     expect(violation?.contradiction).toEqual([2, 3]);
     expect(violation?.culprit).toBe(3);
@@ -74,7 +74,7 @@ describe('explanations by revisions', () => {
     expect(violation?.message).toBe('put(x, "a") by c1 and put(y, "b") by c2 both got revision 2');
   });
 
-  it('of a revision that nobody made say so', () => {
+  it('of a revision that no operation produced report that', () => {
     const { violation } = history().put(0, 10, 'x', 'a', 3).check();
     expect(violation?.message).toMatch(
       /^put\(x, "a"\) by c1 saw revision 3, but no more than 1 operation can have changed the store/,
@@ -82,7 +82,7 @@ describe('explanations by revisions', () => {
     const late = history().put(0, 10, 'x', 'a', 3).put(20, 30, 'y', 'b', null).check();
     expect(late.verdict).toBe('violation');
     expect(late.violation?.message).toMatch(
-      /^Nobody can have made revision 2, which put\(x, "a"\) by c1 had behind it/,
+      /^No operation can have produced revision 2, which put\(x, "a"\) by c1 had reached/,
     );
   });
 
@@ -96,7 +96,7 @@ describe('explanations by revisions', () => {
     expect(seen.order()).toEqual([2, 1]);
   });
 
-  it('of compactions tell what was not compacted', () => {
+  it('of compactions name the revision that was not compacted', () => {
     const read: EtcdRequest = { kind: 'range', key: 'x', revision: 2 };
     const { violation } = history()
       .put(0, 10, 'x', 'a', 2)
@@ -107,7 +107,7 @@ describe('explanations by revisions', () => {
     );
   });
 
-  it('hold as few as contradict each other, whatever else went on', () => {
+  it('contain a minimal contradiction, regardless of other operations', () => {
     const writer = history();
     for (let n = 0; n < 40; n++) writer.put(10 * n, 10 * n + 5, `k${n % 3}`, `v${n}`, n + 2);
     const { violation } = writer

@@ -18,7 +18,7 @@ function placesOf({ stretches, lowest, limit }: Job): number[] {
   );
 }
 
-/** The most jobs that can have places of their own, by trying all ways. */
+/** The size of a maximum matching, by brute force. */
 function most(jobs: readonly Job[], taken = new Set<number>()): number {
   const [first, ...others] = jobs;
   if (first === undefined) return 0;
@@ -39,7 +39,7 @@ function matched(jobs: readonly Job[], preferred: number): Matching {
   return matching;
 }
 
-/** Up to three stretches, one behind the other. */
+/** A job with up to three disjoint ranges of places. */
 const job: fc.Arbitrary<Job> = fc.record({
   stretches: fc.uniqueArray(fc.nat(places), { minLength: 2, maxLength: 6 }).map((ends) => {
     const sorted = ends.toSorted((a, b) => a - b);
@@ -49,8 +49,8 @@ const job: fc.Arbitrary<Job> = fc.record({
   limit: fc.integer({ min: 3, max: places }),
 });
 
-describe('jobs that need places of their own', () => {
-  it('get as many as can be, each one that will do for it', () => {
+describe('jobs that need distinct places', () => {
+  it('get a maximum matching, each at an allowed place', () => {
     fc.assert(
       fc.property(fc.array(job, { maxLength: 7 }), fc.nat(places - 1), (jobs, preferred) => {
         const { placeOf, jobAt } = matched(jobs, preferred);
@@ -66,7 +66,7 @@ describe('jobs that need places of their own', () => {
     );
   });
 
-  it('are left without when that takes too many looks', () => {
+  it('stay unmatched if the visit budget runs out', () => {
     const fits = (looks: number): number => {
       const matching = new Matching(2, looks);
       for (const [low, high] of [

@@ -1,7 +1,7 @@
 import { type EtcdOperation, type EtcdResponse, type Pair } from '../plain_history.ts';
 import type { Draw } from '../linearizability/histories.ts';
 
-/** Changes something that somebody said or when: most often a lie, now and then just another truth. */
+/** Mutates one response or timestamp. The result is usually invalid, but sometimes another valid history. */
 export function mutate(history: readonly EtcdOperation[], draw: Draw): EtcdOperation[] {
   const out = [...history];
   const at = draw(out.length);
@@ -17,11 +17,11 @@ export function mutate(history: readonly EtcdOperation[], draw: Draw): EtcdOpera
   if (outcome.status !== 'ok') return out;
   if (draw(8) === 0) out[at] = { ...operation, outcome: { status: 'unknown' } };
   else if (operation.input.kind.startsWith('lease') && draw(2) === 0) out[at] = reversed(operation, draw);
-  else out[at] = { ...operation, outcome: { status: 'ok', output: lie(outcome.output, draw) } };
+  else out[at] = { ...operation, outcome: { status: 'ok', output: corrupt(outcome.output, draw) } };
   return out;
 }
 
-/** What was refused is said to be done, and the other way round. */
+/** Turns an error into a success, or a success into an error. */
 function reversed(operation: EtcdOperation, draw: Draw): EtcdOperation {
   const { input, outcome } = operation;
   const isDone = outcome.status === 'ok' && outcome.output.kind !== 'error';
@@ -39,7 +39,7 @@ function reversed(operation: EtcdOperation, draw: Draw): EtcdOperation {
   return { ...operation, outcome: { status: 'ok', output } };
 }
 
-function lie(output: EtcdResponse, draw: Draw): EtcdResponse {
+function corrupt(output: EtcdResponse, draw: Draw): EtcdResponse {
   if (output.kind === 'error') return output;
   if (draw(3) === 0 && output.revision !== undefined && output.kind !== 'compact') {
     return { ...output, revision: Math.max(1, output.revision + draw(3) - 1) };
@@ -50,28 +50,28 @@ function lie(output: EtcdResponse, draw: Draw): EtcdResponse {
       return { ...output, kvs: [second, first, ...rest] };
     if (draw(8) === 0) return { ...output, kvs: output.kvs.slice(1) };
     if (draw(8) === 0 && output.count !== undefined) return { ...output, count: output.count + 1 };
-    const kvs = output.kvs.map((pair) => (draw(2) === 0 ? pair : lieAbout(pair, draw)));
+    const kvs = output.kvs.map((pair) => (draw(2) === 0 ? pair : falsifyRead(pair, draw)));
     return draw(4) === 0 ? { ...output, kvs: [], count: 0 } : { ...output, kvs };
   }
   if (output.kind === 'deleteRange') {
     const { prevKvs } = output;
     if (prevKvs === undefined || draw(3) === 0) return { ...output, deleted: draw(3) };
-    return { ...output, prevKvs: prevKvs.map((pair) => lieAbout(pair, draw)) };
+    return { ...output, prevKvs: prevKvs.map((pair) => falsifyRead(pair, draw)) };
   }
   if (output.kind === 'txn') {
     if (draw(2) === 0) return { ...output, succeeded: !output.succeeded };
     return {
       ...output,
-      results: output.results.map((result) => (draw(2) === 0 ? result : lie(result, draw))),
+      results: output.results.map((result) => (draw(2) === 0 ? result : corrupt(result, draw))),
     };
   }
   if (output.kind === 'put' && output.prevKv) {
-    return { ...output, prevKv: draw(4) === 0 ? null : lieAbout(output.prevKv, draw) };
+    return { ...output, prevKv: draw(4) === 0 ? null : falsifyRead(output.prevKv, draw) };
   }
   return output;
 }
 
-function lieAbout(pair: Pair, draw: Draw): Pair {
+function falsifyRead(pair: Pair, draw: Draw): Pair {
   switch (draw(4)) {
     case 0:
       return { ...pair, value: `v${draw(3)}` };

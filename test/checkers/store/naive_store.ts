@@ -3,13 +3,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { TinyEtcd } from './tiny_etcd.ts';
 
 /**
- * The definition, word for word: is there an order of the operations, with any of the unknown ones left out, that respects
- * real time and that the store answers as the history says? Tries them all; for histories of a few operations.
- * `view` is what answers tell; `isEnd`: what else is asked of the store behind the last of them.
+ * A brute-force linearizability check of the store, for tiny histories. It tries every order that respects
+ * real time, with every subset of the unknown operations. `view` reduces a response to the compared fields.
+ * `isEnd` is an extra condition on the final store.
  */
 export function hasStoreOrder(
   history: readonly EtcdOperation[],
-  view: (answer: EtcdResponse) => EtcdResponse = (answer) => answer,
+  view: (response: EtcdResponse) => EtcdResponse = (response) => response,
   isEnd: (store: TinyEtcd) => boolean = () => true,
 ): boolean {
   const store = new TinyEtcd();
@@ -23,7 +23,10 @@ export function hasStoreOrder(
   );
 }
 
-/** The member that is asked answers by itself; so it does a txn that has nothing else in it, or nothing at all (etcd: isTxnSerializable). */
+/**
+ * Whether one member serves the request locally: a serializable range, or a txn with nothing else in it
+ * (etcd: isTxnSerializable).
+ */
 export function mayBeOld(input: EtcdOperation['input']): boolean {
   if (input.kind === 'range') return input.serializable === true;
   return input.kind === 'txn' && [...input.success, ...input.failure].every(mayBeOld);
@@ -38,7 +41,7 @@ function before(a: EtcdOperation, b: EtcdOperation): boolean {
 function extend(
   left: readonly EtcdOperation[],
   store: TinyEtcd,
-  view: (answer: EtcdResponse) => EtcdResponse,
+  view: (response: EtcdResponse) => EtcdResponse,
   isEnd: (store: TinyEtcd) => boolean,
 ): boolean {
   if (left.every(({ outcome }) => outcome.status === 'unknown') && isEnd(store)) return true;
@@ -46,9 +49,9 @@ function extend(
     if (left.some((other) => other !== operation && before(other, operation))) return false;
     const next = store.clone();
     const { outcome } = operation;
-    const told = outcome.status === 'ok' ? outcome.output : undefined;
-    const answer = view(next.apply(operation.input, told));
-    if (outcome.status === 'ok' && !sameAnswer(outcome.output, answer)) return false;
+    const recorded = outcome.status === 'ok' ? outcome.output : undefined;
+    const response = view(next.apply(operation.input, recorded));
+    if (outcome.status === 'ok' && !sameResponse(outcome.output, response)) return false;
     return extend(
       left.filter((other) => other !== operation),
       next,
@@ -58,8 +61,8 @@ function extend(
   });
 }
 
-/** A compaction's header says nothing, and a grant's may be missing. */
-function sameAnswer(told: EtcdResponse, answer: EtcdResponse): boolean {
-  if (told.kind === 'leaseGrant' && told.revision === undefined) return answer.kind === told.kind;
-  return told.kind === answer.kind && (told.kind === 'compact' || isDeepStrictEqual(told, answer));
+/** Compares responses, ignoring a compaction's header and a grant's missing header. */
+function sameResponse(recorded: EtcdResponse, response: EtcdResponse): boolean {
+  if (recorded.kind === 'leaseGrant' && recorded.revision === undefined) return response.kind === recorded.kind;
+  return recorded.kind === response.kind && (recorded.kind === 'compact' || isDeepStrictEqual(recorded, response));
 }

@@ -23,11 +23,14 @@ export interface StoreShape {
   readonly gets: number;
   readonly swaps: number;
   readonly deletes: number;
-  /** Ranges over many keys, txns of several operations, leases, compactions, reads of the past, puts that keep something. */
+  /**
+   * Adds multi-key ranges and txns, leases, compactions, reads of old revisions, and puts that keep the value
+   * or lease.
+   */
   readonly rich: boolean;
   /** Some of the ranges of rich histories sort, filter, or show keys only, in txns and outside. */
   readonly sorts?: boolean;
-  /** What is rich is about leases alone. */
+  /** Restricts the `rich` operations to leases. */
   readonly leases?: boolean;
 }
 
@@ -40,7 +43,7 @@ interface Running {
   output: EtcdResponse | null;
 }
 
-/** Requests as a client draws them, with a look at the store so that compares and leases often fit. */
+/** Draws random requests. It inspects the store so that compares and leases often match. */
 class Requests {
   private readonly shape: StoreShape;
   private readonly draw: Draw;
@@ -91,7 +94,7 @@ class Requests {
     if (this.shape.sorts === true && draw(3) === 0) return this.special();
     switch (draw(this.shape.leases === true ? 3 : 14)) {
       case 0:
-        // Some are granted again, whether they are still there or not.
+        // Some lease ids are granted again, whether or not they still exist.
         return { kind: 'leaseGrant', lease: draw(3) === 0 ? lease() : String(++this.granted) };
       case 1:
         return { kind: 'leaseRevoke', lease: lease() };
@@ -121,7 +124,7 @@ class Requests {
     }
   }
 
-  /** A range of all keys that sorts, filters or shows less. */
+  /** A range over all keys with a sort order, filters or reduced output. */
   private special(): RangeRequest {
     const { draw, store } = this;
     const bound = (): number => Math.max(1, store.revision - draw(4));
@@ -156,7 +159,10 @@ class Requests {
     };
   }
 
-  /** A txn that reads an older state, whatever it compares: an error does not tell which branch it was about. */
+  /**
+   * A txn that reads an old revision in both branches, because an error does not reveal which branch was
+   * taken.
+   */
   private lookBack(): EtcdRequest {
     const { draw, store } = this;
     const revision = Math.max(1, store.revision - draw(draw(3) === 0 ? 10 : 3) + (draw(8) === 0 ? 1 : 0));
@@ -202,7 +208,7 @@ class Requests {
           };
         if (kind === 1) {
           if (this.shape.sorts !== true) return { kind: 'range', key: 'k', rangeEnd: 'l' };
-          // An error would not tell which branch it was about.
+          // Drop the revision, because an error would not reveal which branch was taken.
           const { revision: _, ...range } = this.special();
           return range;
         }
@@ -221,14 +227,14 @@ class Requests {
   }
 }
 
-/** A history of the whole store with a real order behind it, made like `realHistory` for single keys. */
+/** Generates a linearizable history of the whole store, like `realHistory` does for single keys. */
 export function realStoreHistory(shape: StoreShape, draw: Draw, store = new TinyEtcd()): EtcdOperation[] {
   const history: EtcdOperation[] = [];
   recordStoreHistory(shape, draw, (operation) => (history[operation.id - 1] = operation), store);
   return history;
 }
 
-/** The same for a recorder, which hears of each operation when it returns. */
+/** Like `realStoreHistory`, but passes each operation to `record` when it returns. */
 export function recordStoreHistory(
   shape: StoreShape,
   draw: Draw,

@@ -8,7 +8,7 @@ import { Slots } from '../../../sim/services/etcd/checkers/store/slots.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from './real_store.ts';
 
-/** What is known of a history whose first revision is 1: slot n is revision n + 1. */
+/** Derives the facts of a history with initial revision 1, so that slot n is revision n + 1. */
 function known(operations: readonly EtcdOperation[]): { plan: PackedHistory; slots: Slots; facts: KeyFacts } {
   const plan = new PackedHistory(operations.length);
   for (const operation of operations) plan.add(operationOf(operation));
@@ -21,8 +21,8 @@ function known(operations: readonly EtcdOperation[]): { plan: PackedHistory; slo
   };
 }
 
-function answered(answers: readonly (readonly [EtcdRequest, EtcdResponse])[]): EtcdOperation[] {
-  return answers.map(([input, output], at) => ({
+function completed(steps: readonly (readonly [EtcdRequest, EtcdResponse])[]): EtcdOperation[] {
+  return steps.map(([input, output], at) => ({
     id: at + 1,
     process: 1,
     input,
@@ -64,22 +64,22 @@ const failedSwap = (operand: number, revision: number): readonly [EtcdRequest, E
   { kind: 'txn', succeeded: false, results: [], revision },
 ];
 
-/** Whether a change of `a` is called for at revision 3, which nobody says they made, if it is there and if it is not. */
+/** Whether `a` must change at the unclaimed revision 3: if it exists, and if it does not. */
 function calls(history: readonly (readonly [EtcdRequest, EtcdResponse])[], spent = 0): [boolean, boolean] {
-  const { facts } = known(answered(history));
+  const { facts } = known(completed(history));
   const required = (): RequiredChanges => new RequiredChanges(facts, 1);
   const used = new Int32Array(facts.quota.length).fill(spent);
-  return [required().isCalledFor(0, 2, 2, used), required().isCalledFor(0, 2, 0, used)];
+  return [required().isRequired(0, 2, 2, used), required().isRequired(0, 2, 0, used)];
 }
 
-describe('a change of a key at a revision that nobody made', () => {
-  it('is called for by what is seen next: that the key is there, or is not, or is another', () => {
+describe('a change of a key at an unclaimed revision', () => {
+  it('is required if the next observation shows the key present, absent or different', () => {
     expect(calls([put(2), remove(0, 4)])).toEqual([true, false]);
     expect(calls([put(2), remove(1, 5)])).toEqual([false, true]);
     expect(calls([put(2), failedSwap(2, 3)])).toEqual([true, true]);
   });
 
-  it('is not called for where the key is written first, or never seen again', () => {
+  it('is not required if the key is overwritten first, or never observed again', () => {
     expect(calls([put(2), put(4), remove(0, 5)])).toEqual([false, false]);
     expect(
       calls([
@@ -92,14 +92,14 @@ describe('a change of a key at a revision that nobody made', () => {
     ).toEqual([false, false]);
   });
 
-  it('is called for as often as versions count changes that nobody is known to have made', () => {
+  it('is required once for each version that no known write explains', () => {
     const history = [put(2), put(4), get(4, 2, 3, 4)];
     expect(calls(history)).toEqual([true, true]);
     expect(calls(history, 1)).toEqual([false, false]);
     expect(calls([put(2), put(4), get(4, 2, 2, 4)])).toEqual([false, false]);
   });
 
-  it('is judged the same in whatever order slots are asked for', () => {
+  it('gets the same result in any order of slot queries', () => {
     const mix = { values: 0, puts: 35, gets: 30, swaps: 15, deletes: 15, rich: false };
     let called = 0;
     for (let seed = 1; seed <= 5; seed++) {
@@ -114,8 +114,8 @@ describe('a change of a key at a revision that nobody made', () => {
           draw(plan.table.size),
           draw(2),
         ];
-        const afresh = new RequiredChanges(facts, plan.table.size).isCalledFor(key, slot, mod, spent);
-        expect(required.isCalledFor(key, slot, mod, spent), `seed ${seed}, slot ${slot}`).toBe(afresh);
+        const afresh = new RequiredChanges(facts, plan.table.size).isRequired(key, slot, mod, spent);
+        expect(required.isRequired(key, slot, mod, spent), `seed ${seed}, slot ${slot}`).toBe(afresh);
         if (afresh) called++;
       }
     }

@@ -1,12 +1,12 @@
 import { type EtcdOperation, type EtcdRequest, type EtcdResponse, checkStore } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
 
-/** Answered one after the other, at the revisions that they tell; without a response: called first, and never answered. */
+/** Builds a history: first the requests that never get a response, then sequential completed operations. */
 function history(
-  unanswered: readonly EtcdRequest[],
-  answered: readonly (readonly [EtcdRequest, EtcdResponse])[],
+  open: readonly EtcdRequest[],
+  completed: readonly (readonly [EtcdRequest, EtcdResponse])[],
 ): EtcdOperation[] {
-  const all = [...unanswered.map((input) => [input, null] as const), ...answered];
+  const all = [...open.map((input) => [input, null] as const), ...completed];
   return all.map(([input, output], at): EtcdOperation => {
     const common = { id: at + 1, process: at + 1, input, callNs: 10 * at, callSequence: 0 };
     if (output === null)
@@ -20,7 +20,7 @@ const wrote = (key: string, revision: number): readonly [EtcdRequest, EtcdRespon
   put(key, `${key}${revision}`),
   { kind: 'put', revision },
 ];
-/** `create` and `version` are 0 where they were not told. */
+/** `create` and `version` are 0 if not reported. */
 const saw = (
   key: string,
   modRevision: number,
@@ -28,17 +28,18 @@ const saw = (
   version: number,
   revision: number,
 ): readonly [EtcdRequest, EtcdResponse] => {
-  const told = create === 0 ? {} : { createRevision: create, version };
-  const pair = { key, value: `${key}${modRevision}`, modRevision, ...told };
+  const metadata = create === 0 ? {} : { createRevision: create, version };
+  const pair = { key, value: `${key}${modRevision}`, modRevision, ...metadata };
   return [
     { kind: 'range', key },
     { kind: 'range', kvs: [pair], count: 1, revision },
   ];
 };
 
-describe('changes that versions call for', () => {
-  it('are made where all of them have room, not the most urgent one first', () => {
-    // Nobody says who made revisions 4, 6 and 9. `a` was changed at 4 or 6, `b` at 4 or 9, for it was left alone in between, `c` at 9.
+describe('changes that versions require', () => {
+  it('are planned so that all fit, not by earliest deadline first', () => {
+    // Revisions 4, 6 and 9 are unclaimed. `a` changed at 4 or 6, and `c` at 9. `b` changed at 4 or 9, because
+    // it was unchanged in between.
     const operations = history(
       [put('a', 'x'), put('b', 'y'), put('c', 'z')],
       [

@@ -8,11 +8,11 @@ import {
   type RangeRequest,
 } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
-import { requestText } from '../../../sim/services/etcd/checkers/history/call_words.ts';
+import { requestText } from '../../../sim/services/etcd/checkers/history/call_format.ts';
 import { TinyEtcd } from './tiny_etcd.ts';
 
 type Shown = EtcdResponse & { readonly kind: 'range' };
-type Lie = (told: Shown) => Shown;
+type Mutation = (recorded: Shown) => Shown;
 
 const writes: EtcdRequest[] = [
   { kind: 'put', key: 'a', value: '3' },
@@ -23,13 +23,16 @@ const writes: EtcdRequest[] = [
   { kind: 'put', key: 'c', value: '2' },
 ];
 
-/** A history of one client with the last answer as `lie` makes it. `lost`: the fourth operation has no answer. */
-function verdictOf(requests: readonly EtcdRequest[], lie: Lie, lost = false, told?: EtcdResponse): string {
+/**
+ * Checks a one-client history after mutating its last response. With `lost`, the fourth operation gets no
+ * response.
+ */
+function verdictOf(requests: readonly EtcdRequest[], mutation: Mutation, lost = false, recorded?: EtcdResponse): string {
   const store = new TinyEtcd();
   store.past = new Map([[1, []]]);
   const operations = requests.map((input, at): EtcdOperation => {
-    const answer = store.apply(input, told);
-    const output = at < requests.length - 1 ? answer : lied(answer, lie);
+    const response = store.apply(input, recorded);
+    const output = at < requests.length - 1 ? response : mutated(response, mutation);
     return {
       id: at + 1,
       process: at + 1,
@@ -44,42 +47,42 @@ function verdictOf(requests: readonly EtcdRequest[], lie: Lie, lost = false, tol
   return checkStore({ operations, watches: [] }, { stepsMax: 1000 }).verdict;
 }
 
-/** The pairs in the end: a at 6 (created at 2, version 3), b at 3 (3, 1), c at 7 (4, 2). */
-function answered(range: RangeRequest, inTxn: boolean, lie: Lie, lost: boolean): string {
+/** The final pairs are a at 6 (created at 2, version 3), b at 3 (3, 1) and c at 7 (4, 2). */
+function verdictOfRange(range: RangeRequest, inTxn: boolean, mutation: Mutation, lost: boolean): string {
   const txn: EtcdRequest = { kind: 'txn', compares: [], success: [range], failure: [] };
-  return verdictOf([...writes, inTxn ? txn : range], lie, lost);
+  return verdictOf([...writes, inTxn ? txn : range], mutation, lost);
 }
 
-function lied(told: EtcdResponse, lie: Lie): EtcdResponse {
-  if (told.kind === 'range') return lie(told);
-  if (told.kind !== 'txn') throw new Error(`expected a range or a txn, found a ${told.kind}`);
-  return { ...told, results: told.results.map((each) => (each.kind === 'range' ? lie(each) : each)) };
+function mutated(recorded: EtcdResponse, mutation: Mutation): EtcdResponse {
+  if (recorded.kind === 'range') return mutation(recorded);
+  if (recorded.kind !== 'txn') throw new Error(`expected a range or a txn, found a ${recorded.kind}`);
+  return { ...recorded, results: recorded.results.map((each) => (each.kind === 'range' ? mutation(each) : each)) };
 }
 
 const all = { kind: 'range', key: 'a', rangeEnd: 'z' } as const;
-const turned: Lie = (told) => ({ ...told, kvs: told.kvs.toReversed() });
-const cut: Lie = (told) => ({ ...told, kvs: told.kvs.slice(1) });
-const miscounted: Lie = (told) => ({ ...told, count: (told.count ?? 0) - 1 });
+const turned: Mutation = (recorded) => ({ ...recorded, kvs: recorded.kvs.toReversed() });
+const cut: Mutation = (recorded) => ({ ...recorded, kvs: recorded.kvs.slice(1) });
+const miscounted: Mutation = (recorded) => ({ ...recorded, count: (recorded.count ?? 0) - 1 });
 const showing =
-  (pair: Pair): Lie =>
-  (told) => ({ ...told, kvs: [...told.kvs, pair] });
+  (pair: Pair): Mutation =>
+  (recorded) => ({ ...recorded, kvs: [...recorded.kvs, pair] });
 const [a, b, c]: [Pair, Pair, Pair] = [
   { key: 'a', value: '4', modRevision: 6, createRevision: 2, version: 3 },
   { key: 'b', value: '1', modRevision: 3, createRevision: 3, version: 1 },
   { key: 'c', value: '2', modRevision: 7, createRevision: 4, version: 2 },
 ];
 const other =
-  (...kvs: Pair[]): Lie =>
-  (told) => ({ ...told, kvs });
+  (...kvs: Pair[]): Mutation =>
+  (recorded) => ({ ...recorded, kvs });
 
-const cases: readonly (readonly [RangeRequest, readonly Lie[]])[] = [
+const cases: readonly (readonly [RangeRequest, readonly Mutation[]])[] = [
   [{ ...all, sortOrder: 'descend' }, [turned, cut, miscounted]],
   [{ ...all, sortOrder: 'ascend', sortTarget: 'version' }, [turned, cut, other(b, a, c)]],
   [{ ...all, sortOrder: 'descend', sortTarget: 'version' }, [turned, other(a, b, c)]],
   [{ ...all, sortOrder: 'descend', sortTarget: 'create' }, [turned, other(c, a, b)]],
   [{ ...all, sortTarget: 'mod' }, [turned, other(a, b, c)]],
   [{ ...all, sortOrder: 'ascend', sortTarget: 'value' }, [turned, other(a, b, c)]],
-  // What asks for no order is cut to the first pairs, and one more, before it is sorted: c is not looked at.
+  // Without a sort order, etcd fetches only limit + 1 pairs before sorting, so c is not considered.
   [{ ...all, sortTarget: 'version', limit: 1 }, [other(a), other(c), other(b, a)]],
   [{ ...all, sortTarget: 'mod', sortOrder: 'descend', limit: 1 }, [other(a), other(b), other(c, a), cut]],
   [{ ...all, minModRevision: 6 }, [showing(b), cut, turned, miscounted]],
@@ -94,21 +97,21 @@ const cases: readonly (readonly [RangeRequest, readonly Lie[]])[] = [
 ];
 
 describe('a range that sorts or filters', () => {
-  it.each(cases.map(([range, lies]) => [requestText(requestOf(range)), range, lies] as const))(
-    '%s is judged',
-    (_, range, lies) => {
+  it.each(cases.map(([range, mutations]) => [requestText(requestOf(range)), range, mutations] as const))(
+    '%s is checked',
+    (_, range, mutations) => {
       for (const inTxn of [false, true]) {
         for (const lost of [false, true]) {
-          expect(answered(range, inTxn, (told) => told, lost)).toBe('linearizable');
-          lies.forEach((lie, at) => {
-            expect(answered(range, inTxn, lie, lost), `lie ${at}`).toBe('violation');
+          expect(verdictOfRange(range, inTxn, (recorded) => recorded, lost)).toBe('linearizable');
+          mutations.forEach((mutation, at) => {
+            expect(verdictOfRange(range, inTxn, mutation, lost), `mutation ${at}`).toBe('violation');
           });
         }
       }
     },
   );
 
-  it('may show keys that tie either way round', () => {
+  it('may return tied keys in either order', () => {
     const requests: EtcdRequest[] = [
       { kind: 'put', key: 'a', value: '1' },
       { kind: 'put', key: 'b', value: '1' },
@@ -116,8 +119,8 @@ describe('a range that sorts or filters', () => {
       { ...all, sortOrder: 'descend', sortTarget: 'value', limit: 1 },
     ];
     const shown = (key: string): string => {
-      const told: EtcdResponse = { kind: 'range', kvs: [{ key, value: '1' }] };
-      return verdictOf(requests, (answer) => answer, false, told);
+      const recorded: EtcdResponse = { kind: 'range', kvs: [{ key, value: '1' }] };
+      return verdictOf(requests, (response) => response, false, recorded);
     };
     expect(shown('a')).toBe('linearizable');
     expect(shown('b')).toBe('linearizable');

@@ -16,18 +16,18 @@ const keepsSomething = (put: PutRequest): boolean => keepsValue(put) || keepsLea
 
 export type FullPair = Required<Pair>;
 
-/** The answer to a put that keeps what its key holds where there is no such key: clients only hear that it failed. */
+/** Marks a put that keeps the value or lease of an absent key. Clients only see that it failed. */
 export const refusal: EtcdResponse = { kind: 'error', error: 'leaseNotFound' };
 
-/** etcd's store in the plainest way: what real histories are made with, and what orders are tried on. */
+/** A minimal reference implementation of etcd's store, used to generate histories and to try orders. */
 export class TinyEtcd {
   revision = 1;
   compacted = -1;
   readonly pairs = new Map<string, FullPair>();
   readonly leases = new Set<string>();
-  /** States of the past, if they are kept. */
+  /** Past states, if recorded. */
   past: Map<number, FullPair[]> | null = null;
-  /** Changes, if they are kept. */
+  /** Changes, if recorded. */
   events: WatchEvent[] | null = null;
 
   clone(): TinyEtcd {
@@ -41,13 +41,13 @@ export class TinyEtcd {
     return copy;
   }
 
-  /** `told`: where etcd leaves an order open, the answer is as this one has it. */
-  apply(request: EtcdRequest, told?: EtcdResponse): EtcdResponse {
+  /** Applies a request. Where etcd leaves the order of ties open, the result follows `recorded`. */
+  apply(request: EtcdRequest, recorded?: EtcdResponse): EtcdResponse {
     const before = this.revision;
-    const response = this.answer(request, told);
+    const response = this.respond(request, recorded);
     if (response.kind === 'error') return response;
     if (this.revision !== before) this.past?.set(this.revision, this.sorted());
-    // Not by spreading, which makes every answer an object of a shape of its own: readers of a million of them pay for that.
+    // Avoid a spread, which would give each response its own V8 shape and slow down the checkers.
     return Object.assign(response, { revision: this.revision });
   }
 
@@ -55,7 +55,7 @@ export class TinyEtcd {
     return [...this.pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  private answer(request: EtcdRequest, told?: EtcdResponse): EtcdResponse {
+  private respond(request: EtcdRequest, recorded?: EtcdResponse): EtcdResponse {
     switch (request.kind) {
       case 'leaseGrant':
         if (this.leases.has(request.lease)) return { kind: 'error', error: 'leaseExists' };
@@ -81,7 +81,7 @@ export class TinyEtcd {
         if (error !== null) return { kind: 'error', error };
         const next = this.revision + 1;
         const changes = { any: false };
-        const response = this.step(request, next, changes, told);
+        const response = this.step(request, next, changes, recorded);
         if (changes.any) this.revision = next;
         return response;
       }
@@ -116,7 +116,7 @@ export class TinyEtcd {
     request: TxnOperation,
     next: number,
     changes: { any: boolean },
-    told?: EtcdResponse,
+    recorded?: EtcdResponse,
   ): EtcdResponse {
     if (request.kind === 'put') {
       const old = this.pairs.get(request.key);
@@ -137,23 +137,23 @@ export class TinyEtcd {
       const found = this.within(request.key, request.rangeEnd);
       for (const { key } of found) this.remove(key, next);
       changes.any ||= found.length > 0;
-      const answer = { kind: 'deleteRange' as const, deleted: found.length };
-      return request.prevKv === true ? { ...answer, prevKvs: found } : answer;
+      const respond = { kind: 'deleteRange' as const, deleted: found.length };
+      return request.prevKv === true ? { ...respond, prevKvs: found } : respond;
     }
-    if (request.kind === 'range') return this.range(request, told);
-    // Nested branches are decided before anything changes; a txn without any has decided when it begins.
+    if (request.kind === 'range') return this.range(request, recorded);
+    // Nested compares are evaluated before any write, so they need a snapshot. A flat txn does not.
     const before = [...request.success, ...request.failure].some(({ kind }) => kind === 'txn')
       ? this.withPairs()
       : this;
-    const run = (txn: TxnOperation & { kind: 'txn' }, heard?: EtcdResponse): EtcdResponse => {
+    const run = (txn: TxnOperation & { kind: 'txn' }, recordedKeys?: EtcdResponse): EtcdResponse => {
       const succeeded = txn.compares.every((compare) => before.compare(compare));
       const results = (succeeded ? txn.success : txn.failure).map((each, at) => {
-        const result = heard?.kind === 'txn' ? heard.results[at] : undefined;
+        const result = recordedKeys?.kind === 'txn' ? recordedKeys.results[at] : undefined;
         return each.kind === 'txn' ? run(each, result) : this.step(each, next, changes, result);
       });
       return { kind: 'txn', succeeded, results };
     };
-    return run(request, told);
+    return run(request, recorded);
   }
 
   private withPairs(): TinyEtcd {
@@ -178,9 +178,9 @@ export class TinyEtcd {
     return pairs.filter((pair) => pair.key >= key && (rangeEnd === '\0' || pair.key < rangeEnd));
   }
 
-  private range(request: RangeRequest, told?: EtcdResponse): EtcdResponse {
+  private range(request: RangeRequest, recorded?: EtcdResponse): EtcdResponse {
     const { key, rangeEnd, limit = 0, revision = 0, countOnly } = request;
-    if (isSpecial(request)) return this.specialRange(request, told);
+    if (isSpecial(request)) return this.specialRange(request, recorded);
     if (rangeEnd === undefined && revision === 0) {
       const pair = this.pairs.get(key);
       return {
@@ -196,8 +196,11 @@ export class TinyEtcd {
     return { kind: 'range', kvs, count: found.length };
   }
 
-  /** As etcd does it: what sorts or filters looks at all pairs; a target without an order sorts what the limit left, and one more. */
-  private specialRange(request: RangeRequest, told?: EtcdResponse): EtcdResponse {
+  /**
+   * As in etcd, a range with a sort order or filter fetches all pairs. With only a sort target, it sorts the
+   * first limit + 1.
+   */
+  private specialRange(request: RangeRequest, recorded?: EtcdResponse): EtcdResponse {
     const { key, rangeEnd, limit = 0, revision = 0, countOnly, keysOnly } = request;
     const state = revision > 0 && this.past !== null ? (this.past.get(revision) ?? []) : this.sorted();
     const found = this.within(key, rangeEnd, state);
@@ -223,9 +226,9 @@ export class TinyEtcd {
         mod: pair.modRevision,
       })[sortTarget];
     const sign = sortOrder === 'descend' ? -1 : 1;
-    const heard = told?.kind === 'range' ? told.kvs.map((pair) => pair.key) : [];
+    const recordedKeys = recorded?.kind === 'range' ? recorded.kvs.map((pair) => pair.key) : [];
     const place = ({ key: each }: FullPair): number =>
-      heard.includes(each) ? heard.indexOf(each) : heard.length;
+      recordedKeys.includes(each) ? recordedKeys.indexOf(each) : recordedKeys.length;
     kvs.sort((a, b) => {
       if (by(a) !== by(b)) return by(a) < by(b) ? -sign : sign;
       return place(a) - place(b) || (a.key < b.key ? -1 : 1);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Step, Transaction } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
-import { isBroken, judgeTransactions, levelNames } from '../../../sim/checkers/transactions/levels.ts';
+import { isBroken, checkIsolation, levelNames } from '../../../sim/checkers/transactions/levels.ts';
 import { keyOrders } from '../../../sim/checkers/transactions/versions.ts';
 import { runs } from '../../runs.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
@@ -23,8 +23,8 @@ function smallShape(draw: Draw, isList: boolean): DatabaseShape {
   };
 }
 
-/** One read shows a little more or less than it did. */
-function withLie(history: readonly Transaction[], draw: Draw): Transaction[] {
+/** Adds to or removes from the result of one read. */
+function withAnomaly(history: readonly Transaction[], draw: Draw): Transaction[] {
   const at = draw(history.length);
   return history.map((each, place) => {
     if (place !== at || each.outcome.status !== 'ok') return each;
@@ -41,7 +41,7 @@ function withLie(history: readonly Transaction[], draw: Draw): Transaction[] {
   });
 }
 
-const said = (history: readonly Transaction[]): string =>
+const format = (history: readonly Transaction[]): string =>
   history
     .map(({ id, process, callNs, returnNs, outcome, input }) =>
       JSON.stringify([
@@ -58,32 +58,32 @@ const said = (history: readonly Transaction[]): string =>
 const defined = (level: string): string => level.replace('strict', 'strong');
 
 describe('isolation levels', () => {
-  it.each(['lists', 'registers'])('are those of the definition: %s', (kind) => {
+  it.each(['lists', 'registers'])('match the definition: %s', (kind) => {
     const isList = kind === 'lists';
-    let [judged, broken, missed] = [0, 0, 0];
-    for (let seed = 1; judged < runs(120, 25_000); seed++) {
+    let [checked, broken, missed] = [0, 0, 0];
+    for (let seed = 1; checked < runs(120, 25_000); seed++) {
       const draw = drawFrom(seed);
-      const told = recordTransactions(smallShape(draw, isList), draw);
-      const history = draw(2) === 0 ? told : withLie(told, draw);
+      const recorded = recordTransactions(smallShape(draw, isList), draw);
+      const history = draw(2) === 0 ? recorded : withAnomaly(recorded, draw);
       const naive = naiveLevels(history);
       if (naive === null) continue;
-      judged++;
+      checked++;
       const isCertain = isList && naive.worlds === 1;
       const sizeOf = (level: string): number => naive.sizes.get(defined(level)) as number;
-      const report = judgeTransactions(history, lineOfLog);
-      const where = (): string => `seed ${seed}\n${said(history)}\n${JSON.stringify(report, null, 1)}`;
+      const report = checkIsolation(history, lineOfLog);
+      const where = (): string => `seed ${seed}\n${format(history)}\n${JSON.stringify(report, null, 1)}`;
       const breaks = report.anomalies.flatMap((each) => each.breaks);
       for (const level of levelNames) {
         const [wanted, found] = [sizeOf(level) < Infinity, isBroken(level, breaks)];
-        // Registers, and appends that nobody read, leave the order open: then nothing that is kept may be called broken.
-        // Whatever is missed, the report has said that it can't be sure.
+        // With registers or unread appends the version order is open. The checker may then miss a violation,
+        // but must report that it is unsure, and must never report a false one.
         if ((found || isCertain || report.unordered === 0) && found !== wanted)
           expect.fail(`${level}, ${where()}`);
         broken += wanted ? 1 : 0;
         missed += wanted && !found ? 1 : 0;
       }
-      // To assume nothing of registers finds less, never more.
-      for (const level of isList ? [] : judgeTransactions(history, lineOfLog, 'none').broken)
+      // Assuming no key order finds fewer violations, never more.
+      for (const level of isList ? [] : checkIsolation(history, lineOfLog, 'none').broken)
         if (sizeOf(level) === Infinity) expect.fail(`${level} with nothing assumed, ${where()}`);
       for (const level of isCertain ? report.broken : []) {
         const cycles = report.anomalies.filter(
@@ -98,25 +98,25 @@ describe('isolation levels', () => {
   });
 
   it.each(keyOrders.filter((keys) => keys !== 'none'))(
-    'are those of the definition where registers are assumed to be %s',
+    'match the definition if registers are assumed to be %s',
     (keys) => {
-      let [judged, broken, missed, gained] = [0, 0, 0, 0];
-      for (let seed = 1; judged < runs(300, 5000); seed++) {
+      let [checked, broken, missed, gained] = [0, 0, 0, 0];
+      for (let seed = 1; checked < runs(300, 5000); seed++) {
         const draw = drawFrom(seed);
-        const told = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
-        const history = draw(2) === 0 ? told : withLie(told, draw);
+        const recorded = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
+        const history = draw(2) === 0 ? recorded : withAnomaly(recorded, draw);
         const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
-        // The definition knows no place for what nobody wrote.
+        // The definition cannot place values that were never written.
         const isKnown = ({ key, value }: Step): boolean =>
           value === null || written.some((each) => each.key === key && each.value === value);
         if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown)))
           continue;
         const naive = naiveLevels(history, keys);
         if (naive === null) continue;
-        judged++;
+        checked++;
         const [report, plain] = [
-          judgeTransactions(history, lineOfLog, keys),
-          judgeTransactions(history, lineOfLog),
+          checkIsolation(history, lineOfLog, keys),
+          checkIsolation(history, lineOfLog),
         ];
         for (const level of levelNames) {
           const [wanted, found] = [
@@ -125,7 +125,7 @@ describe('isolation levels', () => {
           ];
           const before = isBroken(level, plain.broken);
           if ((found || before) && !(found && wanted))
-            expect.fail(`${level}, seed ${seed}\n${said(history)}`);
+            expect.fail(`${level}, seed ${seed}\n${format(history)}`);
           broken += wanted ? 1 : 0;
           missed += wanted && !found ? 1 : 0;
           gained += found && !before ? 1 : 0;
@@ -136,13 +136,13 @@ describe('isolation levels', () => {
     },
   );
 
-  it.each(isolations)('are kept by a store that keeps them, and no more than that: %s', (isolation) => {
+  it.each(isolations)('are reported exactly as a store implements them: %s', (isolation) => {
     const found = new Set<string>();
     for (let seed = 1; seed <= runs(8, 2000); seed++) {
       const draw = drawFrom(seed);
       const shape = { isolation, transactions: 60, clients: 6, keys: 4, stepsMax: 4, unknownPer100: 5 };
       const history = recordTransactions({ ...shape, isList: seed % 2 === 0, isStale: seed % 4 > 1 }, draw);
-      const { broken, anomalies } = judgeTransactions(history, lineOfLog);
+      const { broken, anomalies } = checkIsolation(history, lineOfLog);
       for (const { name } of anomalies) found.add(name);
       const own = seed % 4 > 1 ? isolation : `strong ${isolation}`.replace('strong serial', 'strict serial');
       expect(isBroken(own, broken), `seed ${seed}: ${JSON.stringify(anomalies, null, 1)}`).toBe(false);

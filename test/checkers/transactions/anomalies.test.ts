@@ -2,21 +2,24 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parseEdn } from '../../../sim/checkers/history/edn.ts';
 import { transactionsOf } from '../../../sim/checkers/history/jepsen.ts';
-import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { type HistoryCheckOptions, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
-import { judgeTransactions, pictureSvg } from '../../../sim/checkers/transactions/levels.ts';
+import { checkIsolation, pictureSvg } from '../../../sim/checkers/transactions/levels.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { describeSensitivity, type Mutant } from '../mutants.ts';
 import { asEdn, recordTransactions } from './database.ts';
 
-/** Transactions as Jepsen writes them, one a line: `0 ok [[:append x 1] [:r x [1]]]`. All are called before any is answered, unless they say `then`. */
-function judged(written: string): { text: string; anomalies: string[]; broken: string } {
+/**
+ * Checks transactions in Jepsen notation, one per line: `0 ok [[:append x 1] [:r x [1]]]`. All are concurrent
+ * unless separated by `then`.
+ */
+function check(written: string): { text: string; anomalies: string[]; broken: string } {
   const calls: string[] = [];
-  const answers: string[] = [];
+  const responses: string[] = [];
   const events: string[] = [];
   const flush = (): void => {
-    events.push(...calls.splice(0), ...answers.splice(0));
+    events.push(...calls.splice(0), ...responses.splice(0));
   };
   written
     .trim()
@@ -26,23 +29,23 @@ function judged(written: string): { text: string; anomalies: string[]; broken: s
       if (then !== undefined) flush();
       const event = (own: string): string => `{:type :${own}, :f :txn, :value ${value}, :process ${process}}`;
       calls.push(event('invoke'));
-      answers.push(event(type as string));
+      responses.push(event(type as string));
     });
   flush();
   const recorded = parseRecorded(events.join('\n'));
   if (!('jepsen' in recorded)) throw new Error('expected transactions');
-  const { anomalies, broken } = judgeTransactions(transactionsOf(recorded.jepsen), lineOfLog);
+  const { anomalies, broken } = checkIsolation(transactionsOf(recorded.jepsen), lineOfLog);
   const text = anomalies.map(({ name, message }) => `${name}: ${message}`).join('\n');
   return { text, anomalies: anomalies.map(({ name }) => name), broken: broken.join(', ') };
 }
 
-describe('anomalies are named as the field names them, and told in sentences', () => {
+describe('anomalies get their standard names and an explanation', () => {
   it.each([
     ['nothing wrong', 'ok [[:append x 1]]\nok [[:r x [1]]]', ''],
     [
       'G0',
       'ok [[:append x 1] [:append y 1]]\nok [[:append x 2] [:append y 2]]\nok [[:r x [1 2]] [:r y [2 1]]]',
-      'G0: T2 appended 2 to x behind the 1 of T1; T1 appended 1 to y behind the 2 of T2. So T1 comes before T2, and T2 before T1',
+      'G0: T2 appended 2 to x after the 1 of T1; T1 appended 1 to y after the 2 of T2. So T1 comes before T2, and T2 before T1',
     ],
     [
       'G1a',
@@ -72,7 +75,7 @@ describe('anomalies are named as the field names them, and told in sentences', (
     [
       'G-single-realtime',
       'ok [[:w x 1]]\nthen ok [[:w x 2]]\nthen ok [[:r x 1]]',
-      'G-single-realtime: T2 had its answer (line 4) before T3 was called (line 5); T3 read x as 1, without the 2 that T2 wrote. So T2 comes before T3, and T3 before T2',
+      'G-single-realtime: T2 returned (line 4) before T3 was called (line 5); T3 read x as 1, without the 2 that T2 wrote. So T2 comes before T3, and T3 before T2',
     ],
     [
       'future read',
@@ -82,11 +85,11 @@ describe('anomalies are named as the field names them, and told in sentences', (
     [
       'garbage read',
       'ok [[:r x [7]]]\nok [[:append x 1]]',
-      'garbage read: T1 read 7 in x, which nobody wrote',
+      'garbage read: T1 read 7 in x, which was never written',
     ],
     ['a register that held something before', 'ok [[:r x 7]]\nok [[:w x 1]]', ''],
   ])('%s', (_name, written, text) => {
-    expect(judged(written).text).toBe(text);
+    expect(check(written).text).toBe(text);
   });
 
   it.each([
@@ -100,22 +103,25 @@ describe('anomalies are named as the field names them, and told in sentences', (
       'ok [[:r x []] [:r z [1]]]\nok [[:append x 1]]\nok [[:r x [1]] [:r z []]]\nok [[:append z 1]]',
     ],
   ])('%s', (name, written) => {
-    expect(judged(written).anomalies).toContain(name);
+    expect(check(written).anomalies).toContain(name);
   });
 
-  it('a write that nobody answered counts if it was seen, in all its keys', () => {
+  it('a transaction without a response counts on all its keys once one write is observed', () => {
     const torn = 'info [[:append x 1] [:append y 1]]\nok [[:r x [1]] [:r y []]]';
-    expect(judged(torn).anomalies).toEqual(['G-single']);
-    expect(judged(torn.replace('x [1]', 'x []')).anomalies).toEqual([]);
+    expect(check(torn).anomalies).toEqual(['G-single']);
+    expect(check(torn.replace('x [1]', 'x []')).anomalies).toEqual([]);
   });
 });
 
-/** What their authors say of them: Elle's introduction, its paper, and a history that only snapshot isolation forbids. */
+/**
+ * Examples with published verdicts: Elle's introduction, its paper, and a history that only snapshot
+ * isolation forbids.
+ */
 describe('published examples', () => {
   const verdict = (text: string): string[] => {
     const recorded = parseRecorded(text);
     const all = 'jepsen' in recorded ? transactionsOf(recorded.jepsen) : [];
-    return judgeTransactions(all, lineOfLog).anomalies.map(({ name }) => name);
+    return checkIsolation(all, lineOfLog).anomalies.map(({ name }) => name);
   };
 
   it.each([
@@ -134,7 +140,7 @@ describe('published examples', () => {
     ['strong read committed', 'ok [[:r x 1]]\nthen ok [[:w x 1]]'],
     ['', 'ok [[:w x 1]]\nthen ok [[:w x 2]]\nthen ok [[:r x 2]]'],
   ])('break %s: %s', (broken, written) => {
-    expect(judged(written).broken).toBe(broken);
+    expect(check(written).broken).toBe(broken);
   });
 
   it('cyclic information flow, without processes and calls', () => {
@@ -145,7 +151,7 @@ describe('published examples', () => {
     expect(verdict(text)).toEqual(['G1c']);
   });
 
-  it('read skew, over an append that nobody read', () => {
+  it('read skew, through an append that was never read', () => {
     const values = [
       ['[:append 253 1] [:append 255 2] [:append 256 1]', ''],
       ['[:append 255 8]', '[:r 253 [1]]'],
@@ -163,9 +169,9 @@ describe('detcd check', () => {
   const forgotten = (): string =>
     readFileSync(new URL('testdata/append-forgotten.edn', import.meta.url), 'utf8');
 
-  it('judges by the level that was asked for', () => {
+  it('checks the requested level', () => {
     const verdict = (model?: string): string =>
-      judgeRecorded(
+      checkParsedHistory(
         parseRecorded(forgotten()),
         model === undefined ? { stepsMax: 1 } : { stepsMax: 1, model },
       ).verdict;
@@ -174,13 +180,13 @@ describe('detcd check', () => {
     expect(verdict('serializable')).toBe('linearizable');
   });
 
-  it('reads what it was told, long lists included', () => {
+  it('parses lists correctly, including long ones', () => {
     const shape = { isolation: 'serializable', isList: true, clients: 5, keys: 3, stepsMax: 4 } as const;
     const history = recordTransactions({ ...shape, transactions: 200, unknownPer100: 5 }, drawFrom(1));
     const recorded = parseRecorded(asEdn(history));
     const read = 'jepsen' in recorded ? transactionsOf(recorded.jepsen) : [];
     expect(read.map(({ outcome }) => outcome)).toEqual(history.map(({ outcome }) => outcome));
-    // Lists of one key that are no beginnings of each other, or not of integers alone.
+    // Lists of one key that are not prefixes of each other, or not all integers.
     const lists = [
       '[1 2]',
       '[1 23]',
@@ -199,7 +205,7 @@ describe('detcd check', () => {
   });
 
   it('draws the cycle', () => {
-    const [violation] = judgeRecorded(parseRecorded(forgotten()), { stepsMax: 1 }).violations;
+    const [violation] = checkParsedHistory(parseRecorded(forgotten()), { stepsMax: 1 }).violations;
     expect(violation?.details.map((line) => line.message).at(-1)).toContain(
       'keeps: strong session serializable and strong read committed',
     );
@@ -209,27 +215,27 @@ describe('detcd check', () => {
     );
   });
 
-  it('does not tell all of a long transaction', () => {
+  it('truncates a long transaction', () => {
     const steps = Array.from({ length: 40 }, (_, at) => `[:append x ${at}]`).join(' ');
     const text = `{:type :ok, :value [${steps}]}\n{:type :ok, :value [[:r x [0 1]]]}`;
-    const [violation] = judgeRecorded(parseRecorded(text), { stepsMax: 1 }).violations;
+    const [violation] = checkParsedHistory(parseRecorded(text), { stepsMax: 1 }).violations;
     expect(violation?.details.map((line) => line.message)[1]).toContain('append 11 to x, and 28 more steps');
   });
 
-  it('says what a file is wrong in', () => {
-    expect(() => judged('ok [[:append x 1] [:w x 2]]')).toThrow('line 1: expected x to be a list as before');
-    expect(() => judged('ok [[:w x 1]]\nok [[:w x 1]]')).toThrow(
+  it('reports what is wrong with a file', () => {
+    expect(() => check('ok [[:append x 1] [:w x 2]]')).toThrow('line 1: expected x to be a list as before');
+    expect(() => check('ok [[:w x 1]]\nok [[:w x 1]]')).toThrow(
       'line 2: expected each value to be written once',
     );
-    expect(() => judged('ok [[:cas x 1]]')).toThrow('line 1: expected :value [[:append KEY VALUE]');
+    expect(() => check('ok [[:cas x 1]]')).toThrow('line 1: expected :value [[:append KEY VALUE]');
   });
 });
 
-// --- one thing is not as it was
+// --- mutation tests
 
 type Name = 'garbage read' | 'duplicate elements' | 'incompatible order' | 'G1a' | 'internal';
 
-/** Changes the first read that shows at least two elements; `change` gives null where it can't. */
+/** Mutates the first read that returned at least two elements. */
 const reading =
   (
     change: (seen: readonly Value[], steps: readonly Step[]) => readonly Value[],
@@ -258,12 +264,12 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
     const shape = { isolation: 'serializable', isList: true, clients: 3, keys: 2, stepsMax: 3 } as const;
     return recordTransactions({ ...shape, transactions: 10 + size, unknownPer100: 0 }, drawFrom(seed));
   },
-  judge: (history) => judgeTransactions(history, lineOfLog).anomalies.map(({ name }) => name as Name),
+  check: (history) => checkIsolation(history, lineOfLog).anomalies.map(({ name }) => name as Name),
   mutants: {
     'garbage read': [reading((seen) => [...seen, 'x'])],
     'duplicate elements': [reading((seen) => [...seen, seen[0] as Value])],
     'incompatible order': [
-      // Somebody else still tells it as it was.
+      // Another read must still show the original order.
       (history, pick) => {
         const changed = reading((seen) => [...seen].reverse())(history, pick) ?? [];
         const other = changed.find((each, at) => each !== history[at]);
@@ -307,56 +313,56 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
   numRuns: 20,
 });
 
-describe('what is assumed of keys', () => {
+describe('an assumed key order', () => {
   const event = (type: string, process: number, steps: string): string =>
     `{:type :${type}, :f :txn, :value [${steps}], :process ${process}}`;
   const whole = (process: number, steps: string): string[] => [
     event('invoke', process, steps),
     event('ok', process, steps),
   ];
-  const told = (events: readonly string[], options: Partial<JudgeOptions>): string[] =>
-    judgeRecorded(parseRecorded(events.join('\n')), { stepsMax: 1000, ...options }).violations.map(
+  const messagesOf = (events: readonly string[], options: Partial<HistoryCheckOptions>): string[] =>
+    checkParsedHistory(parseRecorded(events.join('\n')), { stepsMax: 1000, ...options }).violations.map(
       ({ message }) => message,
     );
 
-  it('tells a read that is a thousand writes old in two steps', () => {
+  it('explains a read that is a thousand writes stale in two steps', () => {
     const writes = Array.from({ length: 1000 }, (_, at) => whole(at % 7, `[:w x ${at + 1}]`)).flat();
     const events = [...writes, ...whole(9, '[:r x 1]')];
-    expect(told(events, { model: 'serializable', keys: 'sequential' })).toEqual([]);
-    expect(told(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
+    expect(messagesOf(events, { model: 'serializable', keys: 'sequential' })).toEqual([]);
+    expect(messagesOf(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
       expect.stringMatching(
         /x has its values in no order: T1 set it to 1, and after that T1000 set it to 1000; [^;]* T1001 read it as 1$/,
       ),
     ]);
   });
 
-  it('puts writes behind values that nobody here wrote', () => {
+  it('orders writes after values that no recorded transaction wrote', () => {
     const [one, other] = ['[:r x 1] [:w y 2]', '[:r y 1] [:w x 2]'];
     const both = ['invoke', 'ok'].flatMap((type) => [event(type, 1, one), event(type, 2, other)]);
     const events = [...whole(0, '[:r x 1] [:r y 1]'), ...both];
-    expect(told(events, { model: 'serializable' })).toEqual([]);
-    expect(told(events, { model: 'read-committed', keys: 'linearizable' })).toEqual([]);
-    expect(told(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
+    expect(messagesOf(events, { model: 'serializable' })).toEqual([]);
+    expect(messagesOf(events, { model: 'read-committed', keys: 'linearizable' })).toEqual([]);
+    expect(messagesOf(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
       expect.stringContaining('(G2-item,'),
     ]);
   });
 
-  it('lets read uncommitted see an unanswered write come and go', () => {
+  it('lets read uncommitted see a write without a response appear and disappear', () => {
     const events = [event('invoke', 0, '[:w x 1]'), ...whole(1, '[:r x 1]'), ...whole(1, '[:r x nil]')];
-    expect(told(events, { model: 'read-uncommitted', keys: 'sequential' })).toEqual([]);
-    expect(told(events, { model: 'read-committed', keys: 'sequential' })).toEqual([
-      expect.stringContaining('with an unanswered write'),
+    expect(messagesOf(events, { model: 'read-uncommitted', keys: 'sequential' })).toEqual([]);
+    expect(messagesOf(events, { model: 'read-committed', keys: 'sequential' })).toEqual([
+      expect.stringContaining('with an indeterminate write'),
     ]);
   });
 
-  it('is refused where it would say nothing', () => {
-    const refusal = '--keys wfr: only for transactions on registers';
-    expect(() => told(whole(0, '[:append x 1]'), { keys: 'wfr' })).toThrow(refusal);
-    expect(() => told(whole(0, '[:w x 1]'), { keys: 'wfr', model: 'multi-register' })).toThrow(refusal);
+  it('is rejected where it would have no effect', () => {
+    const refusal = '--keys wfr: applies only to transactions on registers';
+    expect(() => messagesOf(whole(0, '[:append x 1]'), { keys: 'wfr' })).toThrow(refusal);
+    expect(() => messagesOf(whole(0, '[:w x 1]'), { keys: 'wfr', model: 'multi-register' })).toThrow(refusal);
   });
 });
 
-describe('registers whose order nobody saw', () => {
+describe('registers with an unobserved write order', () => {
   it.each([
     [
       'who reads two versions has missed one',
@@ -364,16 +370,16 @@ describe('registers whose order nobody saw', () => {
       'snapshot isolation, repeatable read',
     ],
     [
-      'who reads from another finds nothing older than that left',
+      'a transaction that reads from another sees none of its keys at an older version',
       'ok [[:w x 1] [:w y 1]]\nok [[:w x 2] [:w y 2]]\nok [[:r x 1] [:r y 2]]',
       'snapshot isolation, repeatable read',
     ],
     [
-      'no write comes between a read and the write behind it',
+      'no write comes between a read and the write after it',
       'ok [[:w x 1] [:w y 1]]\nok [[:r x 1] [:w x 2] [:w y 2]]\nok [[:r y 1] [:w x 3]]',
       'snapshot isolation, repeatable read',
     ],
   ])('%s', (_name, written, broken) => {
-    expect(judged(written).broken).toBe(broken);
+    expect(check(written).broken).toBe(broken);
   });
 });

@@ -1,8 +1,10 @@
 /**
- * A small multi-version store that keeps an isolation level and no more, and records what its clients saw.
+ * A small multi-version store that implements exactly one isolation level and records what its clients
+ * observe.
  *
- * A key is the sequence of all that was written to it, each with its commit: a list shows all of it, a register the last. Who writes a key locks it
- * until it ends; who finds it locked, or the level broken, fails. `isStale`: snapshots are a few commits older than they ought to be.
+ * A key stores all its writes with their commit times. A list read returns all of them, and a register read
+ * the last. A writer locks the key until it ends. A transaction fails if it finds a key locked or would
+ * violate the level. With `isStale`, snapshots are a few commits too old.
  */
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
 import type { Draw } from '../linearizability/histories.ts';
@@ -23,7 +25,7 @@ export interface DatabaseShape {
   readonly isList: boolean;
   readonly stepsMax: number;
   readonly unknownPer100: number;
-  /** Writes after which a key is left for a new one, as Jepsen does. */
+  /** The number of writes after which a key is replaced by a new one, as in Jepsen. */
   readonly writesPerKey?: number;
 }
 
@@ -61,7 +63,7 @@ export function recordTransactions(shape: DatabaseShape, draw: Draw): Transactio
       isolation === 'read uncommitted' && key.holder !== own ? key.holder?.own.get(key) : undefined;
     return [...key.values.slice(0, length), ...(dirty ?? own.own.get(key) ?? [])];
   };
-  /** False: it must fail. */
+  /** Runs one step. Returns false if the transaction must fail. */
   const step = (own: Running): boolean => {
     const place = draw(keys);
     const key = stored[place] as Stored;
@@ -90,12 +92,12 @@ export function recordTransactions(shape: DatabaseShape, draw: Draw): Transactio
     }
     const isUnknown = draw(100) < shape.unknownPer100;
     const status = isUnknown ? 'unknown' : isFailed ? 'fail' : 'ok';
-    const asked = own.steps.map((each) => (each.kind === 'read' ? { ...each, value: null } : each));
+    const requested = own.steps.map((each) => (each.kind === 'read' ? { ...each, value: null } : each));
     const [returnNs, returnSequence] = [++now, now];
     transactions[own.at] = {
       id: own.at + 1,
       process: processes[client] as number,
-      input: { kind: 'txn', steps: status === 'ok' ? own.steps : asked },
+      input: { kind: 'txn', steps: status === 'ok' ? own.steps : requested },
       callNs: own.call,
       callSequence: own.call,
       returnNs,
@@ -132,7 +134,7 @@ export function recordTransactions(shape: DatabaseShape, draw: Draw): Transactio
   return transactions;
 }
 
-/** As Jepsen writes it: a map for each call and each answer. */
+/** Formats a history as Jepsen does, with one map per call and per response. */
 export function asEdn(history: readonly Transaction[]): string {
   const shown = (value: Value | readonly Value[]): string =>
     value === null ? 'nil' : Array.isArray(value) ? `[${value.join(' ')}]` : String(value);
@@ -141,10 +143,10 @@ export function asEdn(history: readonly Transaction[]): string {
     { process }: Transaction,
     type: string,
     steps: readonly Step[],
-    isAnswer: boolean,
+    isResponse: boolean,
   ): string => {
     const all = steps.map(({ kind, key, value }) => {
-      return `[${verbs[kind]} ${key} ${kind === 'read' && !isAnswer ? 'nil' : shown(value)}]`;
+      return `[${verbs[kind]} ${key} ${kind === 'read' && !isResponse ? 'nil' : shown(value)}]`;
     });
     return `{:type :${type}, :f :txn, :value [${all.join(' ')}], :process ${process}}`;
   };

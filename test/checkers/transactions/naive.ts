@@ -1,14 +1,14 @@
 /**
- * Isolation levels by their definition (Adya 1999), for histories of a few transactions: all orders in which the versions of each key can have
- * been installed are tried, with every choice of which unanswered transactions took effect. A level is kept if in one of these worlds it has none
- * of its cycles.
+ * A brute-force reference for isolation levels (Adya 1999), for tiny histories. A "world" is one version
+ * order per key, plus one choice of which transactions without a response committed. A level holds if some
+ * world has none of its forbidden cycles.
  */
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
 import type { KeyOrder } from '../../../sim/checkers/transactions/versions.ts';
 
 const [ww, wr, rw, order] = [1, 2, 4, 8];
 
-/** `misread`: the highest rank of a misread that breaks the level. */
+/** `misread` is the highest rank of non-cycle anomaly that violates the level. */
 const rules = [
   { name: 'read uncommitted', misread: 0, kinds: ww | order, isApart: false },
   { name: 'read committed', misread: 1, kinds: ww | wr | order, isApart: false },
@@ -25,12 +25,13 @@ interface Edge {
   readonly kind: number;
 }
 
-/** So many worlds are tried at most: beyond, a history is too large to be judged so. */
+/** Histories with more worlds than this are skipped. */
 const worldsMax = 50;
 
 /**
- * By level, the transactions of its smallest cycle in the world where that is largest; Infinity: it is kept; 0: it is broken without a cycle. Null:
- * there are too many worlds. With `keys`, only worlds count in which every register keeps that order.
+ * Returns, per level, the length of its shortest cycle, maximized over all worlds. Infinity means that the
+ * level holds, and 0 that it is violated without a cycle. Returns null if there are too many worlds. With
+ * `keys`, only worlds that respect that register order count.
  */
 export function naiveLevels(
   transactions: readonly Transaction[],
@@ -74,7 +75,7 @@ interface Read {
   readonly step: number;
   readonly key: string;
   readonly value: Value | readonly Value[];
-  /** Nothing of its own came before. */
+  /** True if no write of the same transaction to the key precedes it. */
   readonly isOutside: boolean;
 }
 
@@ -95,7 +96,7 @@ const listOf = (value: Value | readonly Value[]): readonly Value[] =>
 const isBeginning = (a: readonly Value[], b: readonly Value[]): boolean =>
   a.every((each, at) => each === b[at]);
 
-/** The rank of the weakest level that is broken by single reads. */
+/** The rank of the weakest level that single reads violate. */
 function misreadRank(transactions: readonly Transaction[], committed: readonly boolean[]): number {
   const reads = readsOf(transactions);
   const ranks = reads.map((read) => {
@@ -109,7 +110,7 @@ function misreadRank(transactions: readonly Transaction[], committed: readonly b
     );
     const found = seen.map((each) => writes.find((write) => write.value === each));
     const isOwn = isInternal(stepsOf(transactions[at] as Transaction), read) ? 2 : Infinity;
-    // A register may have held something before.
+    // A register may hold a value from before the history.
     if (found.includes(undefined)) return isList ? 0 : isOwn;
     if (new Set(seen).size < seen.length) return 0;
     if (found.some((write) => write?.writer === at && write.place > step)) return 1;
@@ -126,7 +127,7 @@ function misreadRank(transactions: readonly Transaction[], committed: readonly b
   return Math.min(Infinity, ...ranks);
 }
 
-/** A read that does not show what its transaction had read and written before. */
+/** Whether a read is inconsistent with its own transaction's earlier reads and writes. */
 function isInternal(steps: readonly Step[], { step, key, value }: Read): boolean {
   let known: readonly Value[] | null = null;
   const own: Value[] = [];
@@ -143,7 +144,7 @@ function isInternal(steps: readonly Step[], { step, key, value }: Read): boolean
   return expected.length !== seen.length || !isBeginning(expected, seen);
 }
 
-/** What was installed, in its order. */
+/** One installed version of a key. */
 interface Version {
   readonly writer: number;
   readonly value: Value;
@@ -169,7 +170,7 @@ function* ordersOf(transactions: readonly Transaction[], committed: readonly boo
       .filter((read) => read.key === key && Array.isArray(read.value))
       .map(({ value }) => listOf(value));
     const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
-    // Where reads contradict each other nobody knows the order.
+    // If reads conflict, the version order is unknown.
     const isKnown = lists.every((each) => isBeginning(each, longest));
     const all = written.get(key) ?? [];
     const seen = longest.flatMap((value) => all.filter((version) => version.value === value));
@@ -188,7 +189,7 @@ function* permutations<Item>(items: readonly Item[]): Generator<Item[]> {
     for (const rest of permutations(items.toSpliced(at, 1))) yield [item, ...rest];
 }
 
-/** Whether nobody goes back in this order of a register's versions, as far as `keys` forbids it. */
+/** Whether this order of a register's versions satisfies the assumption `keys`. */
 function keeps(
   transactions: readonly Transaction[],
   key: string,
@@ -236,7 +237,7 @@ function edgesOf(transactions: readonly Transaction[], versions: Versions): Edge
   return edges.filter(({ from, to }) => from !== to);
 }
 
-/** The order of each process (1), or of real time (2). */
+/** The edges of process order (strength 1) or real time (strength 2). */
 function timesOf(
   transactions: readonly Transaction[],
   committed: readonly boolean[],
@@ -252,7 +253,7 @@ function timesOf(
   );
 }
 
-/** Transactions on the smallest cycle; `isApart`: of those without two rw in a row. */
+/** The length of the shortest cycle. With `isApart`, only cycles without two consecutive rw edges count. */
 function smallest(edges: readonly Edge[], isApart: boolean): number {
   let best = Infinity;
   const go = (first: Edge, last: Edge, visited: readonly number[]): void => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 
@@ -15,7 +15,7 @@ type Body = {
 const settleMs = 1500;
 const wallMsMax = 60_000;
 
-/** Clients and watchers of a real etcd, as lines of the v2 form. */
+/** Records the clients and watchers of a real etcd in the v2 history format. */
 class Recorder {
   readonly lines: Line[] = [];
   private readonly etcd: EtcdProcess;
@@ -25,7 +25,7 @@ class Recorder {
     this.etcd = etcd;
   }
 
-  /** Nanoseconds of a clock that all of this process share. */
+  /** The process's monotonic clock, in nanoseconds. */
   private now(): number {
     return Math.floor(performance.now() * nsPerMs);
   }
@@ -36,28 +36,28 @@ class Recorder {
       const key = keys[draw(keys.length)] as string;
       const value = `${client}.${number}`;
       const kind = draw(8);
-      if (kind < 4) await this.ask({ type: 'set', key, value }, 'PUT', { value });
-      else if (kind === 4) await this.ask({ type: 'set', key, value, ttl: 1 }, 'PUT', { value, ttl: '1' });
+      if (kind < 4) await this.send({ type: 'set', key, value }, 'PUT', { value });
+      else if (kind === 4) await this.send({ type: 'set', key, value, ttl: 1 }, 'PUT', { value, ttl: '1' });
       else if (kind === 5)
-        await this.ask({ type: 'update', key, value }, 'PUT', { value, prevExist: 'true' });
-      else if (kind === 6) await this.ask({ type: 'get', key }, 'GET', { quorum: 'true' });
-      else await this.ask({ type: 'delete', key, recursive: true }, 'DELETE', { recursive: 'true' });
+        await this.send({ type: 'update', key, value }, 'PUT', { value, prevExist: 'true' });
+      else if (kind === 6) await this.send({ type: 'get', key }, 'GET', { quorum: 'true' });
+      else await this.send({ type: 'delete', key, recursive: true }, 'DELETE', { recursive: 'true' });
     }
   }
 
-  private async ask(line: Line, method: string, fields: Record<string, string>): Promise<void> {
+  private async send(line: Line, method: string, fields: Record<string, string>): Promise<void> {
     const form = new URLSearchParams(fields).toString();
     const path = `/v2/keys${line['key'] as string}`;
     const call = this.now();
     const isPut = method === 'PUT';
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
     const { body } = isPut
-      ? await this.etcd.ask(method, path, form, headers)
-      : await this.etcd.ask(method, `${path}?${form}`);
-    const { errorCode, ...answer } = JSON.parse(body) as Body;
-    const told =
-      errorCode === undefined ? { node: answer.node, prevNode: answer.prevNode } : { error: errorCode };
-    this.lines.push({ ...line, call, return: this.now(), ...told });
+      ? await this.etcd.request(method, path, form, headers)
+      : await this.etcd.request(method, `${path}?${form}`);
+    const { errorCode, ...reply } = JSON.parse(body) as Body;
+    const reported =
+      errorCode === undefined ? { node: reply.node, prevNode: reply.prevNode } : { error: errorCode };
+    this.lines.push({ ...line, call, return: this.now(), ...reported });
   }
 
   /** One GET with wait=true, until `stop` or its one event. */
@@ -97,7 +97,7 @@ class Recorder {
     }
   }
 
-  /** As a read tells it. */
+  /** The store's index, from a quorum read. */
   async currentIndex(): Promise<number> {
     const response = await fetch(`${this.etcd.url}/v2/keys/?quorum=true`);
     await response.text();
@@ -142,13 +142,13 @@ async function record(etcd: EtcdProcess, seed: number): Promise<readonly Line[]>
 }
 
 const verdictOf = (lines: readonly Line[]) =>
-  judgeRecorded(parseRecorded(lines.map((line) => `${JSON.stringify(line)}\n`).join('')), {
+  checkParsedHistory(parseRecorded(lines.map((line) => `${JSON.stringify(line)}\n`).join('')), {
     stepsMax: 5_000_000,
   });
 
 describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
   it(
-    'are accepted, and rejected with an event less',
+    'are accepted, and rejected with one event removed',
     async () => {
       const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
       try {
@@ -162,8 +162,8 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
         const events = root['events'] as Line[];
         expect(events.length).toBeGreaterThan(50);
         const at = events.findIndex(({ action }, index) => index > 20 && action === 'set');
-        const lied = { ...root, events: events.toSpliced(at, 1) };
-        const found = verdictOf(lines.map((line) => (line === root ? lied : line)));
+        const mutated = { ...root, events: events.toSpliced(at, 1) };
+        const found = verdictOf(lines.map((line) => (line === root ? mutated : line)));
         expect(found.violations.map(({ id }) => id)).toContain('v2-watch/reliable');
       } finally {
         await etcd.end();
@@ -173,21 +173,21 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
   );
 
   it(
-    'are refused with 401 at the very index from which on the window of 1,000 events does not reach',
+    'fail with 401 exactly when the index leaves the window of 1,000 events',
     async () => {
       const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
       try {
         const filler = new Recorder(etcd);
         await Promise.all(Array.from({ length: 10 }, (_, at) => filler.change(drawFrom(at), `f${at}`, 250)));
-        // What was to expire has expired.
+        // Wait until all TTLs have elapsed.
         await new Promise((resolve) => setTimeout(resolve, 2500));
         const index = await filler.currentIndex();
         expect(index).toBeGreaterThan(1000);
         const recorder = new Recorder(etcd);
-        const asked = [index - 1000, index - 999].map((waitIndex) =>
+        const requested = [index - 1000, index - 999].map((waitIndex) =>
           recorder.watch('/', { recursive: 'true', waitIndex: String(waitIndex) }),
         );
-        await Promise.all(asked);
+        await Promise.all(requested);
         const watches = recorder.lines.map(({ error }) => error);
         expect(watches).toEqual([401, undefined]);
         const head = { type: 'recipe', recipe: 'v2' };
@@ -196,9 +196,9 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
             .violations.map(({ id }) => id)
             .filter((check) => check === 'v2-watch/history-window');
         expect(checks(recorder.lines)).toEqual([]);
-        const [refused, heard] = recorder.lines as [Line, Line];
-        expect(checks([{ ...refused, waitIndex: index - 999 }, heard])).toHaveLength(1);
-        expect(checks([refused, { ...heard, waitIndex: index - 1000 }])).toHaveLength(1);
+        const [refused, received] = recorder.lines as [Line, Line];
+        expect(checks([{ ...refused, waitIndex: index - 999 }, received])).toHaveLength(1);
+        expect(checks([refused, { ...received, waitIndex: index - 1000 }])).toHaveLength(1);
       } finally {
         await etcd.end();
       }

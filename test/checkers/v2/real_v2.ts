@@ -26,7 +26,10 @@ const kinds = [
 const keys = ['/a', '/b', '/d', '/d/x', '/d/y', '/d/_z', '/a/below'];
 const never = 10n ** 18n;
 
-/** What clients saw of a real v2 store: operations overlap, some answers are lost, and some nodes live for a second. */
+/**
+ * Generates a history from a real v2 store. Operations overlap, some responses are lost, and some nodes have
+ * a one-second TTL.
+ */
 export function realV2History(
   seed: number,
   count: number,
@@ -39,16 +42,16 @@ export function realV2History(
   for (let id = 1; id <= count; id++) {
     ns += 10 + draw(1_000_000);
     const request = requestOf(draw, id, living);
-    // Who is slow has called before others, and hears after them.
+    // A slow client calls earlier and gets its response later than others.
     const [callNs, returnNs] = [Math.max(0, ns - draw(1_000_000) * spread), ns + draw(1_000_000) * spread];
     if (draw(20) === 0) {
       ns += 2_000_000_000;
       store.deleteExpiredKeys(BigInt(ns), BigInt(ns));
       ns += 1;
-      operations.push(operationOf(id, request, ns, ns + 5, answer(store, request, ns, ns, draw)));
+      operations.push(operationOf(id, request, ns, ns + 5, respond(store, request, ns, ns, draw)));
       continue;
     }
-    const output = answer(store, request, ns, callNs, draw);
+    const output = respond(store, request, ns, callNs, draw);
     const isLost = draw(100) < unknownPer100 && request.kind !== 'createInOrder';
     operations.push(operationOf(id, request, callNs, isLost ? null : returnNs, output));
   }
@@ -98,14 +101,14 @@ function comparison(draw: Draw, id: number): Pick<V2Request, 'prevValue' | 'prev
   return { prevIndex: Math.max(1, id - 1 - draw(12)) };
 }
 
-export function answer(
+export function respond(
   store: V2Store,
   request: V2Request,
   ns: number,
   callNs: number,
   draw: Draw,
 ): V2Response {
-  // Others than these clients change the store, too.
+  // The store also gets changes that are not in the history.
   if (draw(10) === 0)
     store.set(
       '/hidden/_own' as ByteString,

@@ -12,7 +12,7 @@ import type {
 } from '../../../sim/services/etcd/checkers/v2/operation.ts';
 import type { V2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
-import { answer, requestOf, viewOf } from './real_v2.ts';
+import { respond, requestOf, viewOf } from './real_v2.ts';
 
 const watched = ['/', '/a', '/b', '/d', '/d/x', '/d/_z', '/d/x/below', '/q'];
 const secondNs = 1_000_000_000;
@@ -23,7 +23,10 @@ interface Open {
   readonly watcher: V2Watcher;
 }
 
-/** What clients and watchers saw of a real v2 store; some never heard the answer, some nodes live for a second. */
+/**
+ * Generates operations and watches from a real v2 store. Some responses are lost, and some nodes have a
+ * one-second TTL.
+ */
 export function realV2Watches(
   seed: number,
   count: number,
@@ -35,7 +38,7 @@ export function realV2Watches(
   const watches: V2Watch[] = [];
   const open: Open[] = [];
   let ns = 0;
-  // Enough of them leave the history's window.
+  // Enough earlier events make the oldest leave the event history.
   for (let i = 0; i < before; i++) {
     const input: V2Request = { kind: 'set', key: '/long/ago', value: `w${i}` };
     operations.push(operationOf(operations.length + 1, input, (ns += 10), 5, store, draw, false));
@@ -64,7 +67,7 @@ export function realV2Watches(
   });
   return {
     operations,
-    // What members keep for themselves lies where no client can watch.
+    // Clients cannot watch the members' internal keys.
     watches: ends.filter(({ events }) => !events.some(({ node }) => node.key.startsWith('/hidden'))),
     settled: store.currentIndex,
   };
@@ -79,7 +82,7 @@ function operationOf(
   draw: Draw,
   isLost: boolean,
 ): V2Operation {
-  const output = answer(store, input, callNs, callNs, draw);
+  const output = respond(store, input, callNs, callNs, draw);
   const common = { id, process: id, client: `c${id}`, input, callNs, callSequence: 0 };
   if (isLost) return { ...common, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } };
   return { ...common, returnNs: callNs + lasts, returnSequence: 1, outcome: { status: 'ok', output } };

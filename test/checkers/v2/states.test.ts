@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { impossible } from '../../../sim/checkers/linearizability/model.ts';
-import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { emptyV2, v2Model, type V2State } from '../../../sim/services/etcd/checkers/v2/store.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realV2History, requestOf } from './real_v2.ts';
@@ -9,7 +9,7 @@ function textOf({ index, nodes }: V2State): string {
   return JSON.stringify([index, [...nodes].sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
-/** States that random requests without answers lead to; many come up again by other ways. */
+/** Generates states from random requests without responses. Many are reached by several paths. */
 function* states(seed: number): Generator<V2State> {
   const draw = drawFrom(seed);
   for (let walk = 0; walk < 300; walk++) {
@@ -23,7 +23,7 @@ function* states(seed: number): Generator<V2State> {
 }
 
 describe('states of the v2 store', () => {
-  it('have equal keys if they are equal, whatever led to them, and are told apart if not', () => {
+  it('have equal keys if they are equal, however they were reached, and are otherwise distinguished', () => {
     const known = new Map<string, V2State>();
     let again = 0;
     for (const state of states(1)) {
@@ -43,10 +43,10 @@ describe('states of the v2 store', () => {
     for (const a of all.slice(0, 50)) for (const b of all) expect(v2Model.equal?.(a, b)).toBe(a === b);
   });
 
-  it('are told apart by a search even if all share one key', () => {
+  it('are distinguished by the search even if all share one key', () => {
     const { equal: _, ...exact } = v2Model;
-    const byText = judgeByModel({ ...exact, key: textOf });
-    const byHash = judgeByModel({ ...v2Model, key: () => 0 });
+    const byText = searchByModel({ ...exact, key: textOf });
+    const byHash = searchByModel({ ...v2Model, key: () => 0 });
     for (let seed = 1; seed <= 10; seed++) {
       const history = realV2History(seed, 60, { unknownPer100: 10, spread: 3 });
       expect(byHash(history, { stepsMax: 100_000 }), `seed ${seed}`).toEqual(

@@ -10,72 +10,72 @@ import { runs } from '../../runs.ts';
 import { realV2History } from './real_v2.ts';
 
 const numRuns = runs(10, 600);
-/** Explaining takes longer than finding. */
-const lieRuns = runs(3, 300);
+/** Fewer runs, because explaining a violation is slower than finding it. */
+const mutationRuns = runs(3, 300);
 const seeds = fc.integer({ min: 1, max: 1_000_000 });
 const options = { stepsMax: 200_000 };
 
-type Answered = Extract<V2Response, { readonly error: null }>;
+type SuccessfulResponse = Extract<V2Response, { readonly error: null }>;
 
-/** One of the operations whose answer `lie` can change, with the changed answer; null if there is none. */
-function lied(
+/** Mutates the response of one suitable operation. Returns null if there is none. */
+function mutated(
   history: readonly V2Operation[],
   pick: number,
-  lie: (operation: V2Operation, answer: Answered) => V2Response | null,
+  mutation: (operation: V2Operation, response: SuccessfulResponse) => V2Response | null,
 ): V2Operation[] | null {
   const possible = history.flatMap((operation) => {
     const { outcome } = operation;
     if (outcome.status !== 'ok' || outcome.output.error !== null) return [];
-    const output = lie(operation, outcome.output);
+    const output = mutation(operation, outcome.output);
     return output === null ? [] : [{ ...operation, outcome: { status: 'ok' as const, output } }];
   });
   const victim = possible[pick % Math.max(1, possible.length)];
   return victim === undefined ? null : history.map((each) => (each.id === victim.id ? victim : each));
 }
 
-function node(answer: Answered, change: (shown: V2NodeView) => V2NodeView): V2Response {
-  return answer.node === null ? answer : { ...answer, node: change(answer.node) };
+function node(response: SuccessfulResponse, change: (shown: V2NodeView) => V2NodeView): V2Response {
+  return response.node === null ? response : { ...response, node: change(response.node) };
 }
 
-const lies: readonly (readonly [string, (operation: V2Operation, answer: Answered) => V2Response | null])[] =
+const mutations: readonly (readonly [string, (operation: V2Operation, response: SuccessfulResponse) => V2Response | null])[] =
   [
     [
-      'a get shows a value that nobody wrote',
-      ({ input }, answer) =>
-        input.kind === 'get' && answer.node?.value !== undefined
-          ? node(answer, (shown) => ({ ...shown, value: 'other' }))
+      'a get shows a value that was never written',
+      ({ input }, response) =>
+        input.kind === 'get' && response.node?.value !== undefined
+          ? node(response, (shown) => ({ ...shown, value: 'other' }))
           : null,
     ],
     [
-      'a get shows an index that is not its',
-      ({ input }, answer) =>
-        input.kind === 'get' && answer.node?.dir === false
-          ? node(answer, (shown) => ({ ...shown, modifiedIndex: (shown.modifiedIndex ?? 0) + 100_000 }))
+      'a get returns a wrong index',
+      ({ input }, response) =>
+        input.kind === 'get' && response.node?.dir === false
+          ? node(response, (shown) => ({ ...shown, modifiedIndex: (shown.modifiedIndex ?? 0) + 100_000 }))
           : null,
     ],
     [
-      'a get finds nothing where something is',
-      ({ input }, answer) =>
-        input.kind === 'get' && input.key !== '/' && answer.node !== null ? { error: 102 } : null,
+      'a get misses an existing key',
+      ({ input }, response) =>
+        input.kind === 'get' && input.key !== '/' && response.node !== null ? { error: 102 } : null,
     ],
     [
       'a listing leaves a child out',
-      (_operation, answer) =>
-        (answer.node?.nodes?.length ?? 0) > 0
-          ? node(answer, (shown) => ({ ...shown, nodes: (shown.nodes ?? []).slice(1) }))
+      (_operation, response) =>
+        (response.node?.nodes?.length ?? 0) > 0
+          ? node(response, (shown) => ({ ...shown, nodes: (shown.nodes ?? []).slice(1) }))
           : null,
     ],
     [
-      'a change takes an index that was taken',
-      ({ input }, answer) =>
+      'a change reuses an index',
+      ({ input }, response) =>
         input.kind === 'set'
-          ? node(answer, (shown) => ({ ...shown, modifiedIndex: 0, createdIndex: 0 }))
+          ? node(response, (shown) => ({ ...shown, modifiedIndex: 0, createdIndex: 0 }))
           : null,
     ],
     [
       'a change shows another node before it',
-      (_operation, answer) =>
-        answer.prevNode === null ? null : { ...answer, prevNode: { ...answer.prevNode, value: 'other' } },
+      (_operation, response) =>
+        response.prevNode === null ? null : { ...response, prevNode: { ...response.prevNode, value: 'other' } },
     ],
     [
       'a compare fails that held',
@@ -84,9 +84,9 @@ const lies: readonly (readonly [string, (operation: V2Operation, answer: Answere
     ],
     [
       'an in-order key is not named after its index',
-      ({ input }, answer) =>
+      ({ input }, response) =>
         input.kind === 'createInOrder'
-          ? node(answer, (shown) => ({ ...shown, key: '/d/00000000000000000000' }))
+          ? node(response, (shown) => ({ ...shown, key: '/d/00000000000000000000' }))
           : null,
     ],
   ];
@@ -97,7 +97,7 @@ describe('histories of the v2 store', () => {
       fc.property(seeds, (seed) => {
         const { violations, verdict } = checkV2(
           realV2History(seed, 60, { unknownPer100: 5, living: true }),
-          // One in some hundred has so many unanswered calls that it needs more steps.
+          // One history in a few hundred has so many open calls that it needs more steps.
           { stepsMax: 5_000_000 },
         );
         expect(
@@ -111,27 +111,27 @@ describe('histories of the v2 store', () => {
     );
   });
 
-  for (const [what, lie] of lies) {
+  for (const [what, mutation] of mutations) {
     it(`are rejected where ${what}`, () => {
-      let planted = 0;
+      let injected = 0;
       fc.assert(
         fc.property(seeds, fc.nat(), (seed, pick) => {
-          // Not every history has room for every lie.
+          // Not every mutation applies to every history.
           let history: readonly V2Operation[] | null = null;
           for (let each = seed; history === null && each < seed + 30; each++) {
-            history = lied(realV2History(each, 30, { spread: 0 }), pick, lie);
+            history = mutated(realV2History(each, 30, { spread: 0 }), pick, mutation);
           }
           if (history === null) return;
-          planted++;
+          injected++;
           expect(checkV2(history, options).verdict).toBe('violation');
         }),
-        { numRuns: lieRuns },
+        { numRuns: mutationRuns },
       );
-      expect(planted).toBeGreaterThan(0);
+      expect(injected).toBeGreaterThan(0);
     });
   }
 
-  it('are rejected where an answer came before what it shows was written', () => {
+  it('are rejected if a response precedes the write that it shows', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const history = realV2History(seed, 30);
@@ -154,11 +154,11 @@ describe('histories of the v2 store', () => {
         );
         expect(verdict).toBe('violation');
       }),
-      { numRuns: lieRuns },
+      { numRuns: mutationRuns },
     );
   });
 
-  it('do not expire before their time, but may at any time after it', () => {
+  it('do not expire before their TTL, but may at any time after it', () => {
     const at = (
       id: number,
       callNs: number,
@@ -187,7 +187,7 @@ describe('histories of the v2 store', () => {
     expect(checkV2([set, gone(2 * second - 100)], { ...options, clockErrorNs: 1000 }).verdict).toBe(
       'linearizable',
     );
-    // What was renewed has its time from then on.
+    // A refresh restarts the TTL.
     const renewed = at(
       3,
       second,
@@ -198,7 +198,7 @@ describe('histories of the v2 store', () => {
     expect(checkV2([set, renewed, gone(3 * second)], options).verdict).toBe('linearizable');
   });
 
-  it('are undecided where nobody knows the name of what was made', () => {
+  it('are undecided if the name of a created node is unknown', () => {
     const made: V2Operation = {
       id: 1,
       process: 1,

@@ -1,6 +1,7 @@
 /**
- * Watches of the v2 API by their definition, with etcd's habits (docs/reference/checkers.md). All operations have answers, so that the changes are known: what
- * a watcher heard has to be the beginning of some list of them that has all that it is owed, and nothing that is none of its business.
+ * A brute-force reference for v2 watches, including etcd's quirks (docs/reference/checkers.md). All
+ * operations have responses, so the changes are known. A watcher's events must be a prefix of a list with all
+ * matching changes and no others.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
@@ -10,14 +11,14 @@ import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, upTo } from '../objects/definition.ts';
 
-/** `stood`: the keys that were there before it. */
+/** `stood` lists the keys that existed before the change. */
 type Change = V2WatchEvent & { readonly stood: readonly string[] };
 
 const files = ['/a', '/d/x', '/d/_hidden', '/dx'];
 const isBelow = (key: string, directory: string): boolean =>
   key !== directory && key.startsWith(directory.replace(/\/?$/, '/'));
 
-/** Files are set and deleted, and so is the directory with all in it. */
+/** Sets and deletes files, and deletes the directory recursively. */
 function changesOf(draw: Draw): Change[] {
   const nodes = new Map<string, V2WatchEvent['node']>();
   return upTo(1 + draw(6)).map((at): Change => {
@@ -50,7 +51,10 @@ function operationOf({ index, action, node, prevNode = null }: Change): V2Operat
   };
 }
 
-/** How often a watch may hear of a change, while it listens. `isPast`: as its first, out of the history. */
+/**
+ * How many times a watch may receive a change. `isPast` is true for a first event served from the event
+ * history.
+ */
 function timesOf({ key, recursive }: V2Watch, { action, node, stood }: Change, isPast: boolean): number[] {
   if (node.key === key) return action === 'delete' ? [1, 2] : [1];
   if (isBelow(node.key, key))
@@ -60,45 +64,45 @@ function timesOf({ key, recursive }: V2Watch, { action, node, stood }: Change, i
   return isPast && key.startsWith(node.key) ? [0, 1] : [0];
 }
 
-/** All that a watch can have heard when it had the time for everything. */
-function hearings(watch: V2Watch, changes: readonly Change[], isFirst = true): V2WatchEvent[][] {
+/** Every complete event sequence that a watch may receive. */
+function possibleDeliveries(watch: V2Watch, changes: readonly Change[], isFirst = true): V2WatchEvent[][] {
   const [change, ...rest] = changes;
   if (change === undefined) return [[]];
   const { stood: _, ...event } = change;
   const etcdIndex = watch.etcdIndex as number;
-  if (change.index < (watch.waitIndex || etcdIndex + 1)) return hearings(watch, rest);
+  if (change.index < (watch.waitIndex || etcdIndex + 1)) return possibleDeliveries(watch, rest);
   const isPast = isFirst && change.index <= etcdIndex;
   return timesOf(watch, change, isPast).flatMap((times) => {
-    if (times === 0) return hearings(watch, rest, isFirst);
+    if (times === 0) return possibleDeliveries(watch, rest, isFirst);
     if (!watch.stream) return [[event]];
-    const all = hearings(watch, rest, false).map((later) => [...upTo(times).map(() => event), ...later]);
-    // A stream that began in the past may fall silent.
-    return isPast ? all.flatMap((heard) => heard.map((_each, at) => heard.slice(0, at + 1))) : all;
+    const all = possibleDeliveries(watch, rest, false).map((later) => [...upTo(times).map(() => event), ...later]);
+    // A stream that started in the past may stop delivering events.
+    return isPast ? all.flatMap((received) => received.map((_each, at) => received.slice(0, at + 1))) : all;
   });
 }
 
-function withLie(heard: readonly V2WatchEvent[], changes: readonly Change[], draw: Draw): V2WatchEvent[] {
+function withAnomaly(received: readonly V2WatchEvent[], changes: readonly Change[], draw: Draw): V2WatchEvent[] {
   const { stood: _, ...any } = changes[draw(changes.length)] as Change;
-  const at = draw(heard.length);
-  const event = heard[at];
+  const at = draw(received.length);
+  const event = received[at];
   if (event === undefined) return [any];
   const others: Partial<V2WatchEvent>[] = [any, { action: 'update' }, { node: { ...event.node, key: '/a' } }];
   if (event.action === 'set') others.push({ node: { ...event.node, value: 'v0' } });
   others.push({ prevNode: event.prevNode === null ? { key: event.node.key, value: 'v0' } : null });
-  const lies = [
-    heard.toSpliced(at, 1),
-    heard.toSpliced(at + draw(2), 0, any),
-    [...heard, event],
-    heard.toReversed(),
+  const mutations = [
+    received.toSpliced(at, 1),
+    received.toSpliced(at + draw(2), 0, any),
+    [...received, event],
+    received.toReversed(),
   ];
-  lies.push(...others.map((other) => heard.with(at, { ...event, ...other })));
-  return lies[draw(lies.length)] as V2WatchEvent[];
+  mutations.push(...others.map((other) => received.with(at, { ...event, ...other })));
+  return mutations[draw(mutations.length)] as V2WatchEvent[];
 }
 
-it('small histories with watches of the v2 API are judged as the definition says', () => {
+it('the v2 watch checks agree with the definition on small histories', () => {
   expectSame(runs(200, 4000), (draw) => {
     const changes = changesOf(draw);
-    const asked: V2Watch = {
+    const requested: V2Watch = {
       id: 1,
       client: 'w',
       key: ['/', '/', '/a', '/d', '/d', '/d/x', '/dx'][draw(7)] as string,
@@ -111,12 +115,12 @@ it('small histories with watches of the v2 API are judged as the definition says
       events: [],
       refused: null,
     };
-    const possible = hearings(asked, changes);
-    // Who hung up has heard the beginning.
+    const possible = possibleDeliveries(requested, changes);
+    // A watcher that disconnected has received only a prefix.
     const cut = (all: V2WatchEvent[], count: number): V2WatchEvent[] =>
-      asked.returnNs === null ? all : all.slice(0, count);
-    const heard = cut(possible[draw(possible.length)] as V2WatchEvent[], draw(6));
-    const watch = { ...asked, events: draw(2) === 0 ? heard : withLie(heard, changes, draw) };
+      requested.returnNs === null ? all : all.slice(0, count);
+    const received = cut(possible[draw(possible.length)] as V2WatchEvent[], draw(6));
+    const watch = { ...requested, events: draw(2) === 0 ? received : withAnomaly(received, changes, draw) };
     const wanted = possible.some((all) => isDeepStrictEqual(cut(all, watch.events.length), watch.events));
     const history = { operations: changes.map(operationOf), watches: [watch] };
     const { verdict } = checkV2History(history, { stepsMax: 100_000, settled: changes.length });

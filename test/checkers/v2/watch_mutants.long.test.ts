@@ -5,23 +5,23 @@ import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, type Mutant, without } from '../mutants.ts';
 import { realV2Watches } from './real_watches.ts';
 
-type Told = ReturnType<typeof realV2Watches>;
+type WatchedHistory = ReturnType<typeof realV2Watches>;
 
-/** Changes what one of the watches told, if any has a place for it. */
-function watch(change: (watch: V2Watch, pick: number) => V2Watch | null): Mutant<Told> {
-  return (told, pick) => {
-    const possible = told.watches.flatMap((each) => change(each, pick) ?? []);
+/** Mutates one of the watches, if the mutation applies to any. */
+function watch(change: (watch: V2Watch, pick: number) => V2Watch | null): Mutant<WatchedHistory> {
+  return (history, pick) => {
+    const possible = history.watches.flatMap((each) => change(each, pick) ?? []);
     const other = possible[pick % Math.max(1, possible.length)];
     if (other === undefined) return null;
-    return { ...told, watches: told.watches.map((each) => (each.id === other.id ? other : each)) };
+    return { ...history, watches: history.watches.map((each) => (each.id === other.id ? other : each)) };
   };
 }
 
-/** Changes one of the events that suit. */
+/** Mutates one event that satisfies `suits`. */
 function event(
   suits: (event: V2WatchEvent, n: number, watch: V2Watch) => boolean,
   change: (events: readonly V2WatchEvent[], n: number) => readonly V2WatchEvent[],
-): Mutant<Told> {
+): Mutant<WatchedHistory> {
   return watch((each, pick) => {
     const places = each.events.flatMap((one, n) => (suits(one, n, each) ? [n] : []));
     const n = places[pick % Math.max(1, places.length)];
@@ -32,24 +32,27 @@ function event(
 function detail(
   suits: (event: V2WatchEvent) => boolean,
   change: (event: V2WatchEvent) => V2WatchEvent,
-): Mutant<Told> {
+): Mutant<WatchedHistory> {
   return event(suits, (events, n) => changed(events, n, change));
 }
 
 const isRemoval = ({ action }: V2WatchEvent): boolean => action === 'delete' || action === 'expire';
 
-/** It is missed if it is left out: it was told once, and that a directory went is not always known. */
+/**
+ * Whether dropping this event is detectable: it was delivered once, and it is not a removal, which is not
+ * always provable.
+ */
 function isOwed(one: V2WatchEvent, n: number, { events }: V2Watch): boolean {
   return !isRemoval(one) && events.every(({ index }, other) => other === n || index !== one.index);
 }
 
-/** Whether a watcher heard of it as it happened: of the past etcd tells more than it need. */
+/** Whether the event was delivered live. From its event history, etcd delivers more than it must. */
 function isLive({ index }: V2WatchEvent, { etcdIndex }: V2Watch): boolean {
   return index > (etcdIndex ?? 0);
 }
 
-/** Something that expired, and who had given it its time. */
-function expired({ operations, watches }: Told): readonly [V2WatchEvent, V2Operation] | null {
+/** Finds an expiry event and the operation that set its TTL. */
+function expired({ operations, watches }: WatchedHistory): readonly [V2WatchEvent, V2Operation] | null {
   for (const one of watches.flatMap(({ events }) => events)) {
     if (one.action !== 'expire' || one.prevNode?.dir === true) continue;
     const giver = operations.find(
@@ -63,10 +66,10 @@ function expired({ operations, watches }: Told): readonly [V2WatchEvent, V2Opera
   return null;
 }
 
-describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 API hears', {
+describeSensitivity<WatchedHistory, V2WatchGuarantee | 'store'>('the history of a v2 watch', {
   numRuns: runs(2, 100),
   truth: (_size, seed) => realV2Watches(1 + seed, 40),
-  judge: ({ operations, watches, settled }) => {
+  check: ({ operations, watches, settled }) => {
     const { violations, store } = checkV2History({ operations, watches }, { stepsMax: 200_000, settled });
     return [...violations.map(({ guarantee }) => guarantee), ...store.violations.map(() => 'store' as const)];
   },
@@ -105,7 +108,7 @@ describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 AP
     ],
     reliable: [
       event((one, n, each) => n + 1 < each.events.length && isOwed(one, n, each), without),
-      // The last never comes, though there was time.
+      // The last event never arrives, although there was time.
       event(
         (one, n, each) =>
           each.stream &&
@@ -128,22 +131,22 @@ describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 AP
         ({ prevNode, action }) => (prevNode ?? null) !== null && action !== 'expire',
         (one) => ({ ...one, prevNode: null }),
       ),
-      // It was heard of before anybody asked for it.
-      (told, pick) => {
-        const heard = told.watches.flatMap(({ events }) => events).filter((one) => !isRemoval(one));
-        const index = heard[pick % Math.max(1, heard.length)]?.index;
-        const asked = told.operations.find(
+      // An event arrives before its request was sent.
+      (history, pick) => {
+        const received = history.watches.flatMap(({ events }) => events).filter((one) => !isRemoval(one));
+        const index = received[pick % Math.max(1, received.length)]?.index;
+        const request = history.operations.find(
           ({ outcome }) =>
             outcome.status === 'ok' &&
             outcome.output.error === null &&
             outcome.output.node?.modifiedIndex === index,
         );
-        if (asked === undefined) return null;
+        if (request === undefined) return null;
         const early = (one: V2WatchEvent): V2WatchEvent =>
-          one.index === index ? { ...one, atNs: asked.callNs - 1 } : one;
+          one.index === index ? { ...one, atNs: request.callNs - 1 } : one;
         return {
-          ...told,
-          watches: told.watches.map((each) => ({ ...each, events: each.events.map(early) })),
+          ...history,
+          watches: history.watches.map((each) => ({ ...each, events: each.events.map(early) })),
         };
       },
     ],
@@ -152,32 +155,32 @@ describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 AP
       watch((each) => (each.waitIndex > 0 ? { ...each, etcdIndex: each.waitIndex + 1000 } : null)),
     ],
     expiry: [
-      (told) => {
-        const found = expired(told);
+      (history) => {
+        const found = expired(history);
         if (found === null) return null;
         const [, giver] = found;
         const { ttl: _, ...input } = giver.input;
         return {
-          ...told,
-          operations: told.operations.map((each) => (each === giver ? { ...each, input } : each)),
+          ...history,
+          operations: history.operations.map((each) => (each === giver ? { ...each, input } : each)),
         };
       },
-      (told) => {
-        const found = expired(told);
+      (history) => {
+        const found = expired(history);
         if (found === null) return null;
         const [{ index }, giver] = found;
         const early = (one: V2WatchEvent): V2WatchEvent =>
           one.index === index ? { ...one, atNs: giver.callNs + 10 } : one;
         return {
-          ...told,
-          watches: told.watches.map((each) => ({ ...each, events: each.events.map(early) })),
+          ...history,
+          watches: history.watches.map((each) => ({ ...each, events: each.events.map(early) })),
         };
       },
     ],
-    // A watcher proves that something was done; a later get is held to that.
+    // A watch event proves that a change happened, and a later get must reflect it.
     store: [
-      (told, pick) => {
-        const gets = told.operations.filter(
+      (history, pick) => {
+        const gets = history.operations.filter(
           ({ input, outcome }) =>
             input.kind === 'get' &&
             outcome.status === 'ok' &&
@@ -187,11 +190,11 @@ describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 AP
         const get = gets[pick % Math.max(1, gets.length)];
         if (get?.outcome.status !== 'ok' || get.outcome.output.error !== null) return null;
         const { output } = get.outcome;
-        const lied = {
+        const mutated = {
           ...get,
           outcome: { status: 'ok', output: { ...output, node: { ...output.node, value: 'other' } } },
         } as const;
-        return { ...told, operations: told.operations.map((each) => (each === get ? lied : each)) };
+        return { ...history, operations: history.operations.map((each) => (each === get ? mutated : each)) };
       },
     ],
   },

@@ -9,13 +9,13 @@ const numRuns = runs(8, 2000);
 const seeds = fc.integer({ min: 1, max: 1_000_000 });
 const stepsMax = 200_000;
 
-function judged({ operations, watches, settled = 0 }: V2History & { readonly settled?: number }): string[] {
+function check({ operations, watches, settled = 0 }: V2History & { readonly settled?: number }): string[] {
   const { violations, store } = checkV2History({ operations, watches }, { stepsMax, settled });
   return [...violations.map(({ guarantee }) => guarantee), ...store.violations.map(() => 'store')];
 }
 
 describe('watches of the v2 API', () => {
-  it('of a real store are accepted, whatever answers were lost', () => {
+  it('of a real store are accepted, whichever responses were lost', () => {
     let events = 0;
     fc.assert(
       fc.property(seeds, (seed) => {
@@ -36,8 +36,8 @@ describe('watches of the v2 API', () => {
 
 const second = 1_000_000_000;
 
-/** A small history, told by what clients and watchers heard. */
-class Told {
+/** Builds a small history of operations and watches. */
+class HistoryBuilder {
   readonly operations: V2Operation[] = [];
   readonly watches: V2Watch[] = [];
 
@@ -48,8 +48,8 @@ class Told {
     const common = { id, process: id, client: `c${id}`, input, callNs: atNs, callSequence: 0 };
     const lost = { returnNs: null, returnSequence: null, outcome: { status: 'unknown' } } as const;
     const output = { error: null, node: { modifiedIndex: index ?? 0 }, prevNode: null } as const;
-    const heard = { returnNs: atNs + 10, returnSequence: 1, outcome: { status: 'ok', output } } as const;
-    this.operations.push({ ...common, ...(index === null ? lost : heard) });
+    const received = { returnNs: atNs + 10, returnSequence: 1, outcome: { status: 'ok', output } } as const;
+    this.operations.push({ ...common, ...(index === null ? lost : received) });
     return this;
   }
 
@@ -96,7 +96,7 @@ class Told {
   }
 }
 
-const heard = (
+const received = (
   index: number,
   atNs: number,
   value: string,
@@ -116,32 +116,32 @@ const expired = (index: number, atNs: number, prev: number): V2WatchEvent => ({
   prevNode: { modifiedIndex: prev },
 });
 
-describe('what a watch of the v2 API tells', () => {
-  it('must have been asked for by somebody, and before it was heard', () => {
-    expect(judged(new Told().watch(0, 0, [heard(1, 50, 'a')]))).toEqual(['truthful']);
-    expect(judged(new Told().set(null, 0, 'b').watch(0, 0, [heard(1, 50, 'a')]))).toEqual(['truthful']);
-    expect(judged(new Told().set(null, 0, 'a').watch(0, 0, [heard(1, 50, 'a')]))).toEqual([]);
-    expect(judged(new Told().set(null, 60, 'a').watch(0, 0, [heard(1, 50, 'a')]))).toEqual(['truthful']);
-    expect(judged(new Told().set(1, 60, 'a').watch(0, 0, [heard(1, 50, 'a')]))).toEqual(['truthful']);
-    // One operation does one change, two do two.
-    const twice = [heard(1, 50, 'a'), heard(2, 60, 'a')];
-    expect(judged(new Told().set(null, 0, 'a').watch(0, 0, twice))).toEqual(['truthful']);
-    expect(judged(new Told().set(null, 0, 'a').set(null, 0, 'a').watch(0, 0, twice))).toEqual([]);
+describe('a v2 watch event', () => {
+  it('must have been requested by a client before it was received', () => {
+    expect(check(new HistoryBuilder().watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(null, 0, 'b').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(null, 0, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual([]);
+    expect(check(new HistoryBuilder().set(null, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(1, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    // One operation explains only one event.
+    const twice = [received(1, 50, 'a'), received(2, 60, 'a')];
+    expect(check(new HistoryBuilder().set(null, 0, 'a').watch(0, 0, twice))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(null, 0, 'a').set(null, 0, 'a').watch(0, 0, twice))).toEqual([]);
   });
 
-  it('settles an operation without an answer: from then on reads show it', () => {
-    const open = new Told().set(1, 0, 'old').set(null, 20, 'new');
-    const events = [heard(1, 15, 'old'), heard(2, 50, 'new')];
-    expect(judged(new Told().set(1, 0, 'old').set(null, 20, 'new').get(100, 'old'))).toEqual([]);
-    expect(judged(open.get(100, 'old').watch(0, 0, events))).toEqual(['store']);
+  it('resolves an operation without a response, which later reads must then reflect', () => {
+    const open = new HistoryBuilder().set(1, 0, 'old').set(null, 20, 'new');
+    const events = [received(1, 15, 'old'), received(2, 50, 'new')];
+    expect(check(new HistoryBuilder().set(1, 0, 'old').set(null, 20, 'new').get(100, 'old'))).toEqual([]);
+    expect(check(open.get(100, 'old').watch(0, 0, events))).toEqual(['store']);
     expect(
-      judged(new Told().set(1, 0, 'old').set(null, 20, 'new').get(100, 'new').watch(0, 0, events)),
+      check(new HistoryBuilder().set(1, 0, 'old').set(null, 20, 'new').get(100, 'new').watch(0, 0, events)),
     ).toEqual([]);
-    // The answer left out what was there before; the watcher tells it, wrongly.
-    const before = heard(2, 50, 'new', { value: 'other' });
+    // The response omits the previous node, and the event reports a wrong one.
+    const before = received(2, 50, 'new', { value: 'other' });
     expect(
-      judged(
-        new Told()
+      check(
+        new HistoryBuilder()
           .set(1, 0, 'old')
           .set(2, 20, 'new')
           .watch(0, 0, [events[0] as V2WatchEvent, before]),
@@ -149,36 +149,36 @@ describe('what a watch of the v2 API tells', () => {
     ).toEqual(['store']);
   });
 
-  it('is an expiry only of what had a time to live, when it was over, and then it is gone', () => {
-    const living = (): Told => new Told().set(1, 0, 'a', { ttl: 2 });
+  it('may be an expiry only after a TTL has elapsed, and the node is then gone', () => {
+    const living = (): HistoryBuilder => new HistoryBuilder().set(1, 0, 'a', { ttl: 2 });
     const on = 2 * second;
-    expect(judged(living().watch(2, 1, [expired(2, on, 1)]))).toEqual([]);
-    expect(judged(living().watch(2, 1, [expired(2, on - 1, 1)]))).toEqual(['expiry']);
-    expect(judged(new Told().set(1, 0, 'a').watch(2, 1, [expired(2, on, 1)]))).toEqual(['expiry']);
+    expect(check(living().watch(2, 1, [expired(2, on, 1)]))).toEqual([]);
+    expect(check(living().watch(2, 1, [expired(2, on - 1, 1)]))).toEqual(['expiry']);
+    expect(check(new HistoryBuilder().set(1, 0, 'a').watch(2, 1, [expired(2, on, 1)]))).toEqual(['expiry']);
     expect(
-      judged(
-        new Told()
+      check(
+        new HistoryBuilder()
           .set(1, 0, 'a')
           .set(2, 20, 'b', { ttl: 2, key: '/j' })
           .watch(2, 1, [expired(3, 3 * on, 9)]),
       ),
     ).toEqual(['expiry']);
     expect(
-      judged(
+      check(
         living()
           .get(on + 100, 'a')
           .watch(2, 1, [expired(2, on + 50, 1)]),
       ),
     ).toEqual(['store']);
     expect(
-      judged(
+      check(
         living()
           .get(on + 100, null)
           .watch(2, 1, [expired(2, on + 50, 1)]),
       ),
     ).toEqual([]);
     expect(
-      judged(
+      check(
         living()
           .get(on + 40, 'a')
           .watch(2, 1, [expired(2, on + 50, 1)]),
@@ -186,30 +186,30 @@ describe('what a watch of the v2 API tells', () => {
     ).toEqual([]);
   });
 
-  it('is refused with 401 outside the window of 1,000 events, and only there', () => {
-    expect(judged(new Told().watch(1, 1001, [], 401))).toEqual([]);
-    expect(judged(new Told().watch(2, 1001, [], 401))).toEqual(['window']);
-    expect(judged(new Told().watch(1, 1001, []))).toEqual(['window']);
-    expect(judged(new Told().watch(2, 1001, []))).toEqual([]);
-    expect(judged(new Told().watch(0, 1001, [], 401))).toEqual(['window']);
-    expect(judged(new Told().watch(1, null, [], 401))).toEqual([]);
-    expect(judged(new Told().watch(5, 1, [], 300))).toEqual([]);
+  it('is replaced by error 401 only outside the window of 1,000 events', () => {
+    expect(check(new HistoryBuilder().watch(1, 1001, [], 401))).toEqual([]);
+    expect(check(new HistoryBuilder().watch(2, 1001, [], 401))).toEqual(['window']);
+    expect(check(new HistoryBuilder().watch(1, 1001, []))).toEqual(['window']);
+    expect(check(new HistoryBuilder().watch(2, 1001, []))).toEqual([]);
+    expect(check(new HistoryBuilder().watch(0, 1001, [], 401))).toEqual(['window']);
+    expect(check(new HistoryBuilder().watch(1, null, [], 401))).toEqual([]);
+    expect(check(new HistoryBuilder().watch(5, 1, [], 300))).toEqual([]);
   });
 
-  it('begins behind the index at which it was asked for', () => {
-    const two = (): Told => new Told().set(1, 0, 'a').set(2, 20, 'b');
-    expect(judged(two().watch(0, 1, [heard(1, 15, 'a')]))).toEqual(['notBefore']);
-    expect(judged(two().watch(0, 1, [heard(2, 50, 'b')]))).toEqual([]);
-    expect(judged(two().watch(0, null, [heard(2, 50, 'b')]))).toEqual([]);
-    expect(judged(two().watch(1, null, [heard(2, 50, 'b')]))).toEqual(['reliable']);
+  it('comes after the index at which the watch was created', () => {
+    const two = (): HistoryBuilder => new HistoryBuilder().set(1, 0, 'a').set(2, 20, 'b');
+    expect(check(two().watch(0, 1, [received(1, 15, 'a')]))).toEqual(['notBefore']);
+    expect(check(two().watch(0, 1, [received(2, 50, 'b')]))).toEqual([]);
+    expect(check(two().watch(0, null, [received(2, 50, 'b')]))).toEqual([]);
+    expect(check(two().watch(1, null, [received(2, 50, 'b')]))).toEqual(['reliable']);
   });
 
-  it('is accepted from a real store that has forgotten the first events', () => {
+  it('is accepted from a real store that has dropped its oldest events', () => {
     const refused = new Set<number | null>();
     for (let seed = 1; seed <= 1; seed++) {
       const real = realV2Watches(seed, 20, { before: 1200 });
       for (const watch of real.watches) refused.add(watch.refused);
-      expect(judged(real)).toEqual([]);
+      expect(check(real)).toEqual([]);
     }
     expect([...refused]).toContain(401);
   });

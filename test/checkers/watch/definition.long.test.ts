@@ -1,4 +1,7 @@
-/** Watches by their definition: in some order of the operations the store makes changes of which each watcher was told truly. */
+/**
+ * A brute-force reference for watches: some order of the operations yields changes that match every watcher's
+ * responses.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
 import { checkEtcd } from '../../../sim/services/etcd/checkers/etcd_checks.ts';
@@ -11,9 +14,9 @@ import { realStoreHistory } from '../store/real_store.ts';
 import { TinyEtcd } from '../store/tiny_etcd.ts';
 import { isKept } from './real_watches.ts';
 
-interface Told {
+interface Delivery {
   readonly revision: number;
-  /** None: progress. */
+  /** Empty for a progress notification. */
   readonly events: readonly WatchEvent[];
   readonly fragment: boolean;
 }
@@ -21,10 +24,10 @@ interface Told {
 interface Watch {
   readonly request: WatchRequest;
   readonly created: number;
-  readonly told: readonly Told[];
+  readonly deliveries: readonly Delivery[];
 }
 
-function owedTo({ request, created }: Omit<Watch, 'told'>, store: TinyEtcd): WatchEvent[] {
+function owedTo({ request, created }: Omit<Watch, 'deliveries'>, store: TinyEtcd): WatchEvent[] {
   const { key: from, rangeEnd = `${from}\0`, startRevision, noPut, noDelete, prevKv } = request;
   return (store.events ?? [])
     .filter(
@@ -35,11 +38,14 @@ function owedTo({ request, created }: Omit<Watch, 'told'>, store: TinyEtcd): Wat
     .map(({ prevKv: before = null, ...event }) => (prevKv === true ? { ...event, prevKv: before } : event));
 }
 
-/** It heard the beginning of what it is owed, in whole revisions, and progress only up to what was still to come. */
+/**
+ * Whether the watch received a prefix of its changes, in whole revisions, with no progress notification ahead
+ * of a pending event.
+ */
 function isTrue(watch: Watch, store: TinyEtcd): boolean {
   const left = owedTo(watch, store);
   let progress = 0;
-  return watch.told.every(({ revision, events, fragment }) => {
+  return watch.deliveries.every(({ revision, events, fragment }) => {
     if (!isDeepStrictEqual(events, left.splice(0, events.length))) return false;
     const [last, next] = [events.at(-1)?.modRevision, left[0]?.modRevision ?? Infinity];
     if (last !== undefined) return last <= revision && (fragment || last < next);
@@ -58,27 +64,27 @@ function trueWatch(store: TinyEtcd, draw: Draw): Watch {
   } as WatchRequest;
   const created = 1 + draw(Math.min(2, store.revision));
   const left = owedTo({ request, created }, store);
-  const told: Told[] = [];
+  const deliveries: Delivery[] = [];
   while (left.length > 0 && draw(8) > 0) {
     const events = left.splice(0, 1 + draw(3));
     const [revision, next] = [events.at(-1)?.modRevision ?? 0, left[0]?.modRevision ?? store.revision + 1];
-    told.push({ revision, events, fragment: next === revision });
-    if (next > revision && draw(2) === 0) told.push({ revision: next - 1, events: [], fragment: false });
+    deliveries.push({ revision, events, fragment: next === revision });
+    if (next > revision && draw(2) === 0) deliveries.push({ revision: next - 1, events: [], fragment: false });
   }
-  return { request, created, told };
+  return { request, created, deliveries };
 }
 
-function withLie(watch: Watch, draw: Draw): Watch {
-  const { told } = watch;
-  const at = draw(told.length);
-  const one = told[at];
-  if (one === undefined) return { ...watch, told: [{ revision: 1 + draw(4), events: [], fragment: false }] };
+function withAnomaly(watch: Watch, draw: Draw): Watch {
+  const { deliveries } = watch;
+  const at = draw(deliveries.length);
+  const one = deliveries[at];
+  if (one === undefined) return { ...watch, deliveries: [{ revision: 1 + draw(4), events: [], fragment: false }] };
   const { events } = one;
   const place = draw(events.length);
   const event = events[place];
-  const instead = (change: Partial<Told>): Told[] => told.with(at, { ...one, ...change });
-  const lies = [told.toSpliced(at, 1), told.toSpliced(draw(told.length), 0, one), told.toReversed()];
-  lies.push(instead({ revision: 1 + draw(5) }), instead({ fragment: false }));
+  const instead = (change: Partial<Delivery>): Delivery[] => deliveries.with(at, { ...one, ...change });
+  const mutations = [deliveries.toSpliced(at, 1), deliveries.toSpliced(draw(deliveries.length), 0, one), deliveries.toReversed()];
+  mutations.push(instead({ revision: 1 + draw(5) }), instead({ fragment: false }));
   if (event !== undefined) {
     const ofPut = [
       { value: `v${draw(3)}` },
@@ -95,24 +101,24 @@ function withLie(watch: Watch, draw: Draw): Watch {
       ...(event.type === 'put' ? ofPut : []),
       ...ofPrevious.map((each) => ({ prevKv: each })),
     ];
-    lies.push(instead({ events: events.toSpliced(place, 1) }), instead({ events: events.toReversed() }));
-    lies.push(...changes.map((change) => instead({ events: events.with(place, { ...event, ...change }) })));
+    mutations.push(instead({ events: events.toSpliced(place, 1) }), instead({ events: events.toReversed() }));
+    mutations.push(...changes.map((change) => instead({ events: events.with(place, { ...event, ...change }) })));
   }
-  return { ...watch, told: lies[draw(lies.length)] as Told[] };
+  return { ...watch, deliveries: mutations[draw(mutations.length)] as Delivery[] };
 }
 
 /** Long after all operations were called. */
 const ns = 10 ** 12;
 
-function recordOf({ request, created, told }: Watch, id: number): WatchRecord {
-  const responses = told.map((each, at) => {
+function recordOf({ request, created, deliveries }: Watch, id: number): WatchRecord {
+  const responses = deliveries.map((each, at) => {
     return { ...each, kind: each.events.length > 0 ? 'events' : 'progress', ns, sequence: at + 1 } as const;
   });
   const first = { kind: 'created', revision: created, ns, sequence: 0 } as const;
   return { id, request, callNs: 0, callSequence: 0, responses: [first, ...responses] };
 }
 
-it('small histories with watches are judged as the definition says', () => {
+it('the watch checks agree with the definition on small histories', () => {
   expectSame(runs(200, 4000), (draw) => {
     const store = new TinyEtcd();
     store.events = [];
@@ -121,9 +127,9 @@ it('small histories with watches are judged as the definition says', () => {
     const shape = { ...size, ...mix, unknownPer1000: draw(2) * 300 };
     const operations = realStoreHistory(shape, draw, store).filter(isKept);
     const count = 1 + draw(2);
-    const lied = draw(2 * count);
+    const mutated = draw(2 * count);
     const watches = upTo(count).map((at) =>
-      at === lied ? withLie(trueWatch(store, draw), draw) : trueWatch(store, draw),
+      at === mutated ? withAnomaly(trueWatch(store, draw), draw) : trueWatch(store, draw),
     );
     const wanted = hasStoreOrder(operations, undefined, (end) => watches.every((each) => isTrue(each, end)));
     const { checks } = checkEtcd(historyOf({ operations, watches: watches.map(recordOf) }), {

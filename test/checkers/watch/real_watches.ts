@@ -5,7 +5,10 @@ import type { EtcdHistory, EtcdOperation, WatchEvent, WatchRecord, WatchResponse
 import { realStoreHistory } from '../store/real_store.ts';
 import { TinyEtcd } from '../store/tiny_etcd.ts';
 
-/** A history of the store with watches that hear what they should: responses of whole revisions, progress in between. */
+/**
+ * Generates a store history with correct watches: responses of whole revisions, with progress notifications
+ * in between.
+ */
 export function watchedHistory(seed: number, operations = 300, watches = 4): EtcdHistory {
   const draw = drawFrom(seed);
   const store = new TinyEtcd();
@@ -29,7 +32,7 @@ export function watchedHistory(seed: number, operations = 300, watches = 4): Etc
   return { operations: history.filter(isKept), watches: records };
 }
 
-/** Without compactions and what they refused, so that watches are owed their previous pairs. */
+/** Filters out compactions and their errors, so that events must include their previous pairs. */
 export function isKept({ input, outcome }: EtcdOperation): boolean {
   const refused =
     outcome.status === 'ok' && outcome.output.kind === 'error' && outcome.output.error === 'compacted';
@@ -49,7 +52,7 @@ function record(id: number, events: readonly WatchEvent[], last: number, draw: D
     ...(draw(4) === 0 ? { noDelete: true } : {}),
   };
   const start = startRevision === 0 ? created + 1 : startRevision;
-  const heard = events.filter(
+  const received = events.filter(
     ({ key, modRevision, type }) =>
       modRevision >= start &&
       inRange(
@@ -64,14 +67,14 @@ function record(id: number, events: readonly WatchEvent[], last: number, draw: D
   const push = (response: Pick<WatchResponse, 'kind' | 'revision' | 'events'>): void => {
     responses.push({ ...response, ns: (ns += 1_000_000), sequence: responses.length });
   };
-  for (let at = 0; at < heard.length;) {
-    let end = Math.min(heard.length, at + 1 + draw(4));
-    while (end < heard.length && heard[end]?.modRevision === heard[end - 1]?.modRevision) end++;
-    const batch = heard.slice(at, end);
+  for (let at = 0; at < received.length;) {
+    let end = Math.min(received.length, at + 1 + draw(4));
+    while (end < received.length && received[end]?.modRevision === received[end - 1]?.modRevision) end++;
+    const batch = received.slice(at, end);
     const revision = (batch.at(-1) as WatchEvent).modRevision;
     push({ kind: 'events', revision, events: batch });
     at = end;
-    if (draw(3) === 0) push({ kind: 'progress', revision: (heard[at]?.modRevision ?? last + 1) - 1 });
+    if (draw(3) === 0) push({ kind: 'progress', revision: (received[at]?.modRevision ?? last + 1) - 1 });
   }
   push({ kind: 'progress', revision: Math.max(last, start - 1) });
   return { id, client: `w${id}`, request, callNs: 0, callSequence: 0, responses };

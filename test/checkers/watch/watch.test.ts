@@ -19,10 +19,10 @@ function broken(history: EtcdHistory, watches: readonly WatchRecord[]): WatchGua
   return checkWatches({ ...history, watches }, store.changes()).violations.map(({ guarantee }) => guarantee);
 }
 
-/** Changes responses of the watch that heard most. */
+/** Mutates the responses of the watch with the most events. */
 function changed(
   history: EtcdHistory,
-  change: (responses: WatchResponse[], heard: number[]) => void,
+  change: (responses: WatchResponse[], received: number[]) => void,
 ): WatchRecord[] {
   const count = ({ responses }: WatchRecord): number =>
     responses.reduce((sum, { events }) => sum + (events?.length ?? 0), 0);
@@ -35,17 +35,17 @@ function changed(
   return [{ ...longest, responses }];
 }
 
-type Mutant = (responses: WatchResponse[], heard: number[], pick: number) => void;
+type Mutant = (responses: WatchResponse[], received: number[], pick: number) => void;
 
-/** What breaks one guarantee or another; watch_mutants.test.ts has those that break a certain one. */
+/** Mutants that violate some guarantee. watch_mutants.test.ts has those that target a specific one. */
 const mutants: Readonly<Record<string, Mutant>> = {
-  'a response moves behind a later one': (responses, heard, pick) => {
-    const n = pick % (heard.length - 1);
-    const [a, b] = [heard[n] as number, heard[n + 1] as number];
+  'a response moves after a later one': (responses, received, pick) => {
+    const n = pick % (received.length - 1);
+    const [a, b] = [received[n] as number, received[n + 1] as number];
     [responses[a], responses[b]] = [responses[b] as WatchResponse, responses[a] as WatchResponse];
   },
-  'an event moves to another revision': (responses, heard, pick) => {
-    const at = heard[pick % heard.length] as number;
+  'an event moves to another revision': (responses, received, pick) => {
+    const at = received[pick % received.length] as number;
     const events = [...(responses[at]?.events ?? [])];
     const n = pick % events.length;
     events[n] = { ...(events[n] as WatchEvent), modRevision: (events[n] as WatchEvent).modRevision + 1 };
@@ -54,7 +54,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
 };
 
 describe('watches', () => {
-  it('that hear what they should are accepted', () => {
+  it('that receive the right events are accepted', () => {
     let events = 0;
     for (let seed = 1; seed <= runs; seed++) {
       const history = watchedHistory(seed);
@@ -69,9 +69,9 @@ describe('watches', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 10_000 }), fc.nat(1000), (seed, pick) => {
         const history = watchedHistory(seed, 120, 3);
-        const watches = changed(history, (responses, heard) => {
-          fc.pre(heard.length > 2);
-          mutants[name]?.(responses, heard, pick);
+        const watches = changed(history, (responses, received) => {
+          fc.pre(received.length > 2);
+          mutants[name]?.(responses, received, pick);
         });
         expect(broken(history, watches)).not.toEqual([]);
       }),
@@ -79,7 +79,7 @@ describe('watches', () => {
     );
   });
 
-  it('must not hear a part of a txn in another response, nor what was before their start', () => {
+  it('must not receive a txn split across responses, or changes from before their start', () => {
     const event = (key: string, modRevision: number): WatchEvent => ({
       type: 'put',
       key,
@@ -99,12 +99,12 @@ describe('watches', () => {
         events,
       })),
     });
-    const judge = (record: WatchRecord): WatchGuarantee | undefined =>
+    const check = (record: WatchRecord): WatchGuarantee | undefined =>
       checkWatches({ operations: [], watches: [record] }, null).violations[0]?.guarantee;
-    expect(judge(watch(2, [[event('a', 2), event('b', 2)]]))).toBeUndefined();
-    expect(judge(watch(2, [[event('a', 2)], [event('b', 2)]]))).toBe('atomic');
-    expect(judge(watch(3, [[event('a', 2)]]))).toBe('notBefore');
-    expect(judge(watch(1, [[event('a', 2)], [event('b', 1)]]))).toBe('ordered');
+    expect(check(watch(2, [[event('a', 2), event('b', 2)]]))).toBeUndefined();
+    expect(check(watch(2, [[event('a', 2)], [event('b', 2)]]))).toBe('atomic');
+    expect(check(watch(3, [[event('a', 2)]]))).toBe('notBefore');
+    expect(check(watch(1, [[event('a', 2)], [event('b', 1)]]))).toBe('ordered');
   });
 
   it('are undecided where the changes of the store are not known', () => {

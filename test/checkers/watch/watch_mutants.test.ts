@@ -12,7 +12,7 @@ import {
 } from '../plain_history.ts';
 import { watchedHistory } from './real_watches.ts';
 
-/** One watch, and what the store did. */
+/** One watch, and the store's changes. */
 interface Watched {
   readonly operations: EtcdHistory['operations'];
   readonly changes: Changes | null;
@@ -21,7 +21,7 @@ interface Watched {
 
 const eventsIn = ({ events }: WatchResponse): readonly WatchEvent[] => events ?? [];
 
-/** Of the watches of a history the one that heard most. */
+/** Picks the watch with the most events from a generated history. */
 function watched(_size: number, seed: number): Watched {
   const { operations, watches } = watchedHistory(1 + seed, 120, 3);
   const count = ({ responses }: WatchRecord): number => responses.flatMap(eventsIn).length;
@@ -30,26 +30,26 @@ function watched(_size: number, seed: number): Watched {
   return { operations, changes: store.changes(), watch: watch as WatchRecord };
 }
 
-function judge({ operations, changes, watch }: Watched): WatchGuarantee[] {
+function check({ operations, changes, watch }: Watched): WatchGuarantee[] {
   return checkWatches({ operations, watches: [watch] }, changes).violations.map(({ guarantee }) => guarantee);
 }
 
-/** Changes the responses; null: there is no place for it. */
-function answers(
+/** Mutates the responses. `change` returns null if it does not apply. */
+function mutateResponses(
   change: (responses: readonly WatchResponse[], pick: number) => readonly WatchResponse[] | null,
 ): Mutant<Watched> {
-  return (told, pick) => {
-    const responses = change(told.watch.responses, pick);
-    return responses === null ? null : { ...told, watch: { ...told.watch, responses } };
+  return (history, pick) => {
+    const responses = change(history.watch.responses, pick);
+    return responses === null ? null : { ...history, watch: { ...history.watch, responses } };
   };
 }
 
-/** Changes the events of a response that has one which suits; `n` is its place among them. */
+/** Mutates the events of a response that has a suitable event. `n` is that event's index. */
 function among(
   suits: (event: WatchEvent, n: number, all: readonly WatchEvent[]) => boolean,
   change: (all: readonly WatchEvent[], n: number) => readonly WatchEvent[],
 ): Mutant<Watched> {
-  return answers((responses, pick) => {
+  return mutateResponses((responses, pick) => {
     const places = responses.flatMap((response, at) =>
       eventsIn(response).flatMap((event, n, all) => (suits(event, n, all) ? [[at, n] as const] : [])),
     );
@@ -69,16 +69,16 @@ function detail(
 
 const any = (): boolean => true;
 const isPut = ({ type }: WatchEvent): boolean => type === 'put';
-/** Its revision has no other event there. */
+/** Whether the event is the only one of its revision in the response. */
 const isAlone = ({ modRevision }: WatchEvent, _n: number, all: readonly WatchEvent[]): boolean =>
   all.filter((each) => each.modRevision === modRevision).length === 1;
 
 const progress = (revision: number): WatchResponse => ({ kind: 'progress', revision, ns: 1, sequence: 0 });
 
-describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
+describeSensitivity<Watched, WatchGuarantee>('the history of a watch', {
   numRuns: runs(6, 400),
   truth: watched,
-  judge,
+  check,
   mutants: {
     filter: [
       detail(any, (each) => ({ ...each, key: 'zzz' })),
@@ -96,7 +96,7 @@ describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
       },
     ],
     ordered: [
-      // An older one comes once more.
+      // An older event is delivered again.
       among(
         (each, _n, all) => each.modRevision < (all.at(-1)?.modRevision ?? 0),
         (all, n) => [...all, all[n] as WatchEvent],
@@ -104,7 +104,7 @@ describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
     ],
     unique: [among(any, (all, n) => all.toSpliced(n, 0, all[n] as WatchEvent))],
     atomic: [
-      answers((responses, pick) => {
+      mutateResponses((responses, pick) => {
         const places = responses.flatMap((response, at) =>
           eventsIn(response).flatMap(({ modRevision }, n, all) =>
             n > 0 && all[n - 1]?.modRevision === modRevision ? [[at, n] as const] : [],
@@ -119,15 +119,15 @@ describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
       }),
     ],
     bookmarkable: [
-      // Progress runs ahead of events that still come, or goes back.
-      answers((responses) => {
-        const heard = responses.flatMap(eventsIn).at(-1);
-        return heard === undefined ? null : responses.toSpliced(1, 0, progress(heard.modRevision));
+      // Progress runs ahead of pending events, or goes back.
+      mutateResponses((responses) => {
+        const received = responses.flatMap(eventsIn).at(-1);
+        return received === undefined ? null : responses.toSpliced(1, 0, progress(received.modRevision));
       }),
-      answers((responses) => [...responses, progress((responses.at(-1)?.revision ?? 0) - 1)]),
+      mutateResponses((responses) => [...responses, progress((responses.at(-1)?.revision ?? 0) - 1)]),
     ],
     resumable: [
-      answers((responses) => {
+      mutateResponses((responses) => {
         const at = responses.findIndex((response) => eventsIn(response).length > 0);
         const all = responses[at]?.events ?? [];
         const rest = all.filter(({ modRevision }) => modRevision > (all[0]?.modRevision ?? 0));
@@ -136,18 +136,18 @@ describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
       }),
     ],
     reliable: [
-      // One is lost behind the first, one is another, all are lost.
-      (told, pick) => {
-        const [first] = told.watch.responses.flatMap(eventsIn);
+      // An event after the first is lost, one is changed, or all are lost.
+      (history, pick) => {
+        const [first] = history.watch.responses.flatMap(eventsIn);
         const behind = (each: WatchEvent): boolean => each.modRevision > (first?.modRevision ?? 0);
-        return among((each, n, all) => behind(each) && isAlone(each, n, all), without)(told, pick);
+        return among((each, n, all) => behind(each) && isAlone(each, n, all), without)(history, pick);
       },
       detail(isPut, (each) => ({ ...each, value: 'other' })),
       detail(
         (each) => !isPut(each),
         (each) => ({ ...each, type: 'put', value: 'other' }),
       ),
-      answers((responses) => {
+      mutateResponses((responses) => {
         const last = responses.at(-1)?.revision ?? 0;
         return responses.flatMap(eventsIn).length === 0 ? null : [...responses.slice(0, 1), progress(last)];
       }),

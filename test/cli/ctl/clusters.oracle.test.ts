@@ -1,4 +1,4 @@
-/** Commands about whole clusters and databases: mirrors, load checks, a database that nobody uses. */
+/** Tests mirroring, load checks and offline database commands. */
 import {
   cpSync,
   existsSync,
@@ -14,21 +14,21 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { checkCommands } from '../../../cli/ctl/check.ts';
 import { runKnown } from '../../../cli/ctl/run_ctl.ts';
 import { EtcdProcess, hasEtcd, scratchDirectory, withEtcd } from '../../etcd_process.ts';
-import { DetcdHere, withDetcd } from '../../serve/server/detcd_here.ts';
-import { Lasting, programs, runHere, runWith, scriptedIo } from './programs.ts';
+import { InProcessDetcd, withDetcd } from '../../serve/server/in_process_detcd.ts';
+import { BackgroundCommand, programs, runInProcess, runWith, scriptedIo } from './programs.ts';
 
-type Server = EtcdProcess | DetcdHere;
+type Server = EtcdProcess | InProcessDetcd;
 
 const atMost = async (ms: number, isThere: () => Promise<boolean>): Promise<void> => {
   const deadline = Date.now() + ms;
   while (!(await isThere())) {
-    if (Date.now() > deadline) throw new Error('did not come in time');
+    if (Date.now() > deadline) throw new Error('timed out');
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 };
 
 async function pairs(url: string, prefix: string): Promise<string> {
-  return (await runHere([`--endpoints=${url}`, 'get', '--prefix', prefix])).out;
+  return (await runInProcess([`--endpoints=${url}`, 'get', '--prefix', prefix])).out;
 }
 
 describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
@@ -37,8 +37,8 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
   const scratch = scratchDirectory();
 
   beforeAll(async () => {
-    servers = [await EtcdProcess.start(), await DetcdHere.start()];
-    destinations = [await EtcdProcess.start(), await DetcdHere.start()];
+    servers = [await EtcdProcess.start(), await InProcessDetcd.start()];
+    destinations = [await EtcdProcess.start(), await InProcessDetcd.start()];
   });
 
   afterAll(async () => {
@@ -54,37 +54,37 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
 
   for (const [name, flags, prefix] of mirrors) {
     it(`mirror a cluster ${name}`, async () => {
-      const told: unknown[] = [];
+      const results: unknown[] = [];
       for (const [at, source] of servers.entries()) {
         const from = `--endpoints=${source.url}`;
         for (const program of programs) {
           const destination = destinations[1 - at] as Server;
           const rest = prefix === 'x/' ? 'm/x/' : 'm/';
           for (const url of [source.url, destination.url])
-            await runHere([`--endpoints=${url}`, 'del', '--prefix', '']);
-          for (const i of [1, 2, 3]) await runHere([from, 'put', `${rest}${i}`, `before ${i}`]);
-          await runHere([from, 'put', 'other', 'stays']);
-          const mirror = new Lasting(program, [from, 'make-mirror', ...flags, destination.url]);
+            await runInProcess([`--endpoints=${url}`, 'del', '--prefix', '']);
+          for (const i of [1, 2, 3]) await runInProcess([from, 'put', `${rest}${i}`, `before ${i}`]);
+          await runInProcess([from, 'put', 'other', 'stays']);
+          const mirror = new BackgroundCommand(program, [from, 'make-mirror', ...flags, destination.url]);
           await atMost(10_000, async () => (await pairs(destination.url, prefix)).includes('before 3'));
-          // Until its watch is there, which nobody can see.
+          // Wait for the mirror's watch to start, which is not observable.
           await new Promise((resolve) => setTimeout(resolve, 300));
-          await runHere([from, 'txn'], {
+          await runInProcess([from, 'txn'], {
             input: `\nput ${rest}1 after\nput ${rest}4 new\ndel ${rest}2\n\n\n`,
           });
-          await runHere([from, 'put', `${rest}9`, 'last']);
+          await runInProcess([from, 'put', `${rest}9`, 'last']);
           await atMost(10_000, async () => (await pairs(destination.url, prefix)).includes('last'));
           await mirror.end('SIGTERM');
-          told.push([mirror.out, mirror.err, await pairs(destination.url, '')]);
+          results.push([mirror.out, mirror.err, await pairs(destination.url, '')]);
         }
       }
-      for (const one of told) expect(one).toEqual(told[0]);
-      expect(JSON.stringify(told[0])).toContain('after');
+      for (const one of results) expect(one).toEqual(results[0]);
+      expect(JSON.stringify(results[0])).toContain('after');
     });
   }
 
-  it('refuse to check a prefix that has keys, with the same words', async () => {
+  it('reject non-empty prefixes and bad arguments with the same messages', async () => {
     for (const { url } of servers) {
-      for (const words of [
+      for (const args of [
         ['check', 'perf', '--prefix=there/'],
         ['check', 'datascale', '--prefix=there/'],
         ['check', 'perf', '--load=zz'],
@@ -95,13 +95,13 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
         ['make-mirror', 'a', '--dest-prefix=x', '--no-dest-prefix'],
         ['make-mirror', 'a', '--dest-cert=/nope', '--dest-key=/nope'],
       ]) {
-        await runHere([`--endpoints=${url}`, 'put', 'there/1', '1']);
+        await runInProcess([`--endpoints=${url}`, 'put', 'there/1', '1']);
         const [expected, found] = await Promise.all(
-          programs.map((program) => runWith(program, [`--endpoints=${url}`, ...words])),
+          programs.map((program) => runWith(program, [`--endpoints=${url}`, ...args])),
         );
         const first = (text: string | undefined): string | undefined => text?.split('\n')[0];
-        expect([words, found?.status, first(found?.err)]).toEqual([
-          words,
+        expect([args, found?.status, first(found?.err)]).toEqual([
+          args,
           expected?.status,
           first(expected?.err),
         ]);
@@ -109,22 +109,22 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
     }
   });
 
-  it('check how much memory data takes', async () => {
-    const told: string[] = [];
+  it('measure the memory that data uses', async () => {
+    const results: string[] = [];
     for (const [at, program] of programs.entries()) {
-      // Of the other's server, too, it would take a busy machine a minute.
+      // Test each program against only one server, to save a minute on a busy machine.
       const { url } = servers[1 - at] as Server;
-      const words = ['check', 'datascale', '--auto-compact', '--auto-defrag'];
-      const { status, out, err } = await runWith(program, [`--endpoints=${url}`, ...words]);
+      const args = ['check', 'datascale', '--auto-compact', '--auto-defrag'];
+      const { status, out, err } = await runWith(program, [`--endpoints=${url}`, ...args]);
       const lines = out.split('\n').filter((line) => !line.startsWith('\r'));
       const own = lines
         .join('\n')
         .replaceAll(url, 'URL')
         .replace(/revision \d+/g, 'revision N');
-      told.push(`${status}${err}${own.replace(/: -?[\d.]+ MB/, ': N MB')}`);
+      results.push(`${status}${err}${own.replace(/: -?[\d.]+ MB/, ': N MB')}`);
       expect(out).toContain(' 10000 / 10000  100.00%');
     }
-    expect(told[1]).toBe(told[0]);
+    expect(results[1]).toBe(results[0]);
   }, 240_000);
 
   it('check whether a cluster keeps up', async () => {
@@ -139,14 +139,14 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
       };
       const [status, out, err] = await run(50);
       expect(err).toBe('');
-      // What a busy machine keeps up with, nobody knows; the verdict's words have a test of their own.
+      // The verdict depends on machine load. texts.test.ts covers its wording.
       const lines = out.split('\n').slice(1);
       expect(out).toMatch(/^\r 0 \/ 1 .*\r 1 \/ 1 {2}100\.00% 1s\n/s);
       expect([lines.length, lines.at(-2)]).toEqual([5, status === 0 ? 'PASS' : 'FAIL']);
       for (const line of lines.slice(0, 3))
         expect(line).toMatch(/^(PASS|FAIL): (Throughput|Slowest|Stddev) /);
-      const [failed, words] = await run(1_000_000);
-      expect([failed, words.includes('FAIL: Throughput too low: '), words.slice(-5)]).toEqual([
+      const [failed, args] = await run(1_000_000);
+      expect([failed, args.includes('FAIL: Throughput too low: '), args.slice(-5)]).toEqual([
         1,
         true,
         'FAIL\n',
@@ -155,17 +155,17 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
     }
   });
 
-  it('defragment a directory that nobody uses', async () => {
+  it('defragment an offline directory', async () => {
     const directory = join(scratch, 'kept');
     await withEtcd({ directory }, async ({ url }) => {
       const at = `--endpoints=${url}`;
-      for (let i = 0; i < 40; i++) await runHere([at, 'put', `d${i % 4}`, 'v'.repeat(50_000)]);
-      const { out } = await runHere([at, 'get', 'd1', '-w', 'json']);
+      for (let i = 0; i < 40; i++) await runInProcess([at, 'put', `d${i % 4}`, 'v'.repeat(50_000)]);
+      const { out } = await runInProcess([at, 'get', 'd1', '-w', 'json']);
       const { revision } = (JSON.parse(out) as { header: { revision: number } }).header;
-      await runHere([at, 'compact', String(revision), '--physical']);
-      // It is in use: both wait and say so.
+      await runInProcess([at, 'compact', String(revision), '--physical']);
+      // The directory is in use, so both programs wait and print a notice.
       for (const program of programs) {
-        const waiting = new Lasting(program, ['defrag', `--data-dir=${directory}`]);
+        const waiting = new BackgroundCommand(program, ['defrag', `--data-dir=${directory}`]);
         await waiting.prints('waiting for etcd to close and release its lock');
         await waiting.end('SIGKILL');
         expect(`${waiting.out}${waiting.err}`).toBe(
@@ -193,19 +193,19 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
     expect(sizes[1]).toBeLessThan(before / 2);
   });
 
-  it('restore a member of a larger cluster, with its log elsewhere, from a copy of a database', async () => {
+  it('restore one member of a larger cluster from a database copy, with a separate WAL directory', async () => {
     const file = join(scratch, 'copy.db');
     await withEtcd({}, async (etcd) => {
-      await runHere([`--endpoints=${etcd.url}`, 'put', 'kept', '1']);
+      await runInProcess([`--endpoints=${etcd.url}`, 'put', 'kept', '1']);
       await etcd.stop();
       writeFileSync(file, etcd.database());
     });
-    const told: unknown[] = [];
+    const results: unknown[] = [];
     for (const program of programs) {
       const place = join(scratch, `restored by ${program}`);
       const [data, wal] = [join(place, 'data'), join(place, 'wal')];
       mkdirSync(place);
-      const words = [
+      const args = [
         '--name=m2',
         '--initial-cluster=m1=http://127.0.0.1:11,m2=http://127.0.0.1:12,m3=http://127.0.0.1:13',
         '--initial-advertise-peer-urls=http://127.0.0.1:12',
@@ -213,24 +213,24 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
         `--data-dir=${data}`,
         `--wal-dir=${wal}`,
       ];
-      const refused = await runWith(program, ['snapshot', 'restore', file, ...words]);
-      // etcdctl logs what it does.
-      const said = refused.err.split('\n').filter((line) => !line.startsWith('{'));
-      expect([refused.status, refused.out, said]).toEqual([
+      const refused = await runWith(program, ['snapshot', 'restore', file, ...args]);
+      // Ignore etcdctl's JSON log lines.
+      const errorLines = refused.err.split('\n').filter((line) => !line.startsWith('{'));
+      expect([refused.status, refused.out, errorLines]).toEqual([
         1,
         '',
         ['Error: snapshot missing hash but --skip-hash-check=false', ''],
       ]);
       rmSync(place, { recursive: true });
       mkdirSync(place);
-      const { status } = await runWith(program, ['snapshot', 'restore', file, '--skip-hash-check', ...words]);
+      const { status } = await runWith(program, ['snapshot', 'restore', file, '--skip-hash-check', ...args]);
       const [segment = ''] = readdirSync(wal);
-      // The frame of the first checksum, then who the member is and in which cluster.
+      // The CRC record, followed by the member and cluster ids.
       const identity = readFileSync(join(wal, segment)).subarray(0, 56).toString('hex');
-      const db = await runHere(['snapshot', 'status', join(data, 'member/snap/db'), '-w', 'json']);
-      // etcdctl leaves the old member in its bucket.
+      const db = await runInProcess(['snapshot', 'status', join(data, 'member/snap/db'), '-w', 'json']);
+      // Compare only the revision, because etcdctl leaves the old member in its bucket.
       const { revision } = JSON.parse(db.out) as Record<string, number>;
-      told.push([
+      results.push([
         status,
         segment,
         identity,
@@ -239,12 +239,12 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
         revision,
       ]);
     }
-    expect(told[1]).toEqual(told[0]);
+    expect(results[1]).toEqual(results[0]);
   });
 
-  it('tell in one line what is no database', async () => {
+  it('report an invalid database in one line', async () => {
     const wrong = join(scratch, 'wrong');
-    const missing = await runHere(['defrag', `--data-dir=${wrong}`]);
+    const missing = await runInProcess(['defrag', `--data-dir=${wrong}`]);
     expect(missing).toEqual({
       status: 1,
       out: '',
@@ -253,7 +253,7 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
     expect(existsSync(wrong)).toBe(false);
     mkdirSync(join(wrong, 'member/snap'), { recursive: true });
     writeFileSync(join(wrong, 'member/snap/db'), 'nonsense');
-    const { status, err } = await runHere(['defrag', `--data-dir=${wrong}`]);
+    const { status, err } = await runInProcess(['defrag', `--data-dir=${wrong}`]);
     expect([status, err.split('\n').length]).toEqual([1, 2]);
     expect(err).toContain(`Error: Failed to defragment etcd data[${wrong}] (`);
     expect(err).toContain('member/snap/db: expected a meta page');

@@ -4,7 +4,7 @@ import { sequences } from '../../serve/server/sequences.ts';
 import { inAnyOrder, Side } from './sides.ts';
 import { moreSequences } from './steps.ts';
 
-describe.runIf(hasEtcd)('detcd ctl and etcdctl, of detcd and of etcd, tell the same', () => {
+describe.runIf(hasEtcd)('detcd ctl and etcdctl print the same output against detcd and etcd', () => {
   let sides: readonly Side[] = [];
 
   beforeAll(async () => {
@@ -17,18 +17,18 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl, of detcd and of etcd, tell the s
 
   for (const [name, steps] of Object.entries({ ...moreSequences, ...sequences })) {
     it(name, async () => {
-      // Members stand in the order of their ids, which are each server's own.
+      // Members are sorted by id, and ids differ between the servers.
       const ordered = (text: string): string => (name === 'members' ? inAnyOrder(text) : text);
       const differences: unknown[] = [];
       for (const step of steps) {
-        // Each program says its own version.
+        // Each program prints its own version.
         if (step.args[0] === 'version') continue;
-        const words = step.args.join(' ');
+        const command = step.args.join(' ');
         const [expected, ...found] = await Promise.all(
-          sides.map(async (side) => ({ side: side.name, told: ordered(await side.take(step)) })),
+          sides.map(async (side) => ({ side: side.name, output: ordered(await side.take(step)) })),
         );
-        for (const { side, told } of found)
-          if (told !== expected?.told) differences.push({ side, words, told, expected: expected?.told });
+        for (const { side, output } of found)
+          if (output !== expected?.output) differences.push({ side, command, output, expected: expected?.output });
       }
       expect(differences).toEqual([]);
     });

@@ -1,25 +1,25 @@
-/** Runs a command line through etcdctl, or through `detcd ctl`, in this process or in one of its own. */
+/** The two clients under comparison. */
 import { spawn } from 'node:child_process';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import type { CtlIo } from '../../../cli/ctl/command.ts';
 import { runCtl } from '../../../cli/ctl/run_ctl.ts';
 import { bin } from '../run_here.ts';
-import { type Ran, runEtcdctl } from '../../serve/server/etcdctl.ts';
+import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
 
 export type Program = 'etcdctl' | 'detcd ctl';
 export const programs: readonly Program[] = ['etcdctl', 'detcd ctl'];
 
 const waitMsMax = 20_000;
 
-export interface Given {
+export interface CommandInput {
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** What a command sees instead of a process; `interrupted` never comes. */
-export function scriptedIo({ input = '', env = {} }: Given, out: string[], err: string[]): CtlIo {
+/** A `CtlIo` with scripted input and captured output. `interrupted` never resolves. */
+export function scriptedIo({ input = '', env = {} }: CommandInput, out: string[], err: string[]): CtlIo {
   const lines = input.split('\n');
-  // The text behind the last line's end is no line.
+  // Drop the empty string after the final newline.
   if (lines.at(-1) === '') lines.pop();
   return {
     out: (bytes) => void out.push(Buffer.from(bytes, 'latin1').toString()),
@@ -35,24 +35,24 @@ export function scriptedIo({ input = '', env = {} }: Given, out: string[], err: 
   };
 }
 
-export async function runHere(args: readonly string[], given: Given = {}): Promise<Ran> {
+export async function runInProcess(args: readonly string[], given: CommandInput = {}): Promise<CommandResult> {
   const [out, err]: [string[], string[]] = [[], []];
   const status = await runCtl(args, scriptedIo(given, out, err));
   return { status, out: out.join(''), err: err.join('') };
 }
 
-export function runWith(program: Program, args: readonly string[], given: Given = {}): Promise<Ran> {
-  return program === 'etcdctl' ? runEtcdctl(args, given) : runHere(args, given);
+export function runWith(program: Program, args: readonly string[], given: CommandInput = {}): Promise<CommandResult> {
+  return program === 'etcdctl' ? runEtcdctl(args, given) : runInProcess(args, given);
 }
 
-/** A command in a process of its own, which goes on until it is ended. */
-export class Lasting {
+/** A long-running command in a child process. */
+export class BackgroundCommand {
   out = '';
   err = '';
   private readonly child;
   private readonly ended: Promise<number>;
 
-  constructor(program: Program, args: readonly string[], given: Given = {}) {
+  constructor(program: Program, args: readonly string[], given: CommandInput = {}) {
     const env = { ...process.env, ETCDCTL_API: '3', ...given.env };
     const stdio = ['pipe', 'pipe', 'pipe'] as const;
     this.child =
@@ -68,7 +68,7 @@ export class Lasting {
     this.child.stderr?.on('data', (text: Buffer) => void (this.err += text.toString()));
   }
 
-  /** Resolves when its output has this in it, or it has ended. */
+  /** Resolves when stdout or stderr contains `text`. Rejects after a timeout. */
   async prints(text: string): Promise<void> {
     const deadline = Date.now() + waitMsMax;
     while (!this.out.includes(text) && !this.err.includes(text)) {
@@ -77,7 +77,7 @@ export class Lasting {
     }
   }
 
-  /** Its exit code. */
+  /** Optionally sends a signal, then resolves to the exit code. */
   end(signal?: NodeJS.Signals): Promise<number> {
     if (signal !== undefined) this.child.kill(signal);
     return this.ended;

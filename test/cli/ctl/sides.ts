@@ -1,43 +1,43 @@
-/** The four ways to ask: etcdctl and `detcd ctl`, each against a real etcd and against `detcd serve`. */
+/** The four combinations under test: etcdctl and `detcd ctl`, each against etcd and `detcd serve`. */
 import { EtcdProcess } from '../../etcd_process.ts';
-import { DetcdHere } from '../../serve/server/detcd_here.ts';
-import type { Ran } from '../../serve/server/etcdctl.ts';
+import { InProcessDetcd } from '../../serve/server/in_process_detcd.ts';
+import type { CommandResult } from '../../serve/server/etcdctl.ts';
 import type { Step } from '../../serve/server/sequences.ts';
 import { type Program, programs, runWith } from './programs.ts';
 
-/** A server, the program that asks it, and what its last steps gave it. */
+/** A client program and a server, with the ids of the most recently created lease and member. */
 export class Side {
   readonly name: string;
   readonly program: Program;
   readonly url: string;
-  private readonly server: EtcdProcess | DetcdHere;
+  private readonly server: EtcdProcess | InProcessDetcd;
   private lease = 'no lease';
   private member = 'no member';
 
-  private constructor(program: Program, server: EtcdProcess | DetcdHere) {
+  private constructor(program: Program, server: EtcdProcess | InProcessDetcd) {
     this.name = `${program} of ${server instanceof EtcdProcess ? 'etcd' : 'detcd'}`;
     this.program = program;
     this.server = server;
     this.url = server.url;
   }
 
-  /** All four, the one that judges the others first. */
+  /** Starts all four. The first, etcdctl against etcd, is the reference. */
   static async startAll(): Promise<readonly Side[]> {
     const options = { args: ['--bcrypt-cost=4'] };
     const sides: Side[] = [];
     for (const program of programs) {
       sides.push(new Side(program, await EtcdProcess.start(options)));
-      sides.push(new Side(program, await DetcdHere.start(options)));
+      sides.push(new Side(program, await InProcessDetcd.start(options)));
     }
     return sides;
   }
 
-  run(args: readonly string[], input?: string): Promise<Ran> {
+  run(args: readonly string[], input?: string): Promise<CommandResult> {
     const endpoint = `--endpoints=${this.url}`;
     return runWith(this.program, [endpoint, ...args], input === undefined ? {} : { input });
   }
 
-  /** Does a step and tells all that can be seen of it, without what is this side's own. */
+  /** Runs a step and returns its exit code and normalized output. */
   async take({ args, input }: Step): Promise<string> {
     const filled = args.map((word) => word.replace('$LEASE', this.lease).replace('$MEMBER', this.member));
     const ran = await this.run(filled, input);
@@ -47,14 +47,14 @@ export class Side {
     if (group === 'member' && name === 'add')
       this.member = /Member +([0-9a-f]+) added/.exec(ran.out)?.[1] ?? this.member;
     const err = withoutLog(ran.err);
-    // With a mistake in the flags etcdctl prints its whole help; we say where the help is.
-    const isMistake = flagMistake.test(err);
-    const out = isMistake ? '' : this.shown(ran.out);
-    const told = isMistake ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd ctl)"/, 'PROGRAM') : err;
-    return `exit ${ran.status}\n${out}\n${this.shown(told)}`;
+    // On a flag error, etcdctl prints its whole help, whereas we only point to it.
+    const isUsageError = flagError.test(err);
+    const out = isUsageError ? '' : this.normalize(ran.out);
+    const stderr = isUsageError ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd ctl)"/, 'PROGRAM') : err;
+    return `exit ${ran.status}\n${out}\n${this.normalize(stderr)}`;
   }
 
-  shown(text: string): string {
+  normalize(text: string): string {
     const own = text
       .replaceAll(this.url, 'URL')
       .replaceAll(this.url.replace('http://', ''), 'ADDRESS')
@@ -68,16 +68,16 @@ export class Side {
   }
 }
 
-const flagMistake =
+const flagError =
   /^Error: (unknown (shorthand )?flag|flag needs|invalid argument|bad flag|unknown command)/;
 
-/** The log of Go's client, and what its way to read a password says without a terminal, are no output of a command. */
+/** Drops the Go client's log lines and the stty warning from its password prompt. */
 function withoutLog(text: string): string {
   const lines = text.split('\n').filter((line) => !/^(\{"level":|stty: )/.test(line) && line !== '');
   return lines.join('\n');
 }
 
-/** Ids, times, sizes and addresses. */
+/** Masks ids, times, sizes and addresses. */
 function normalised(text: string): string {
   return (
     text
@@ -85,7 +85,7 @@ function normalised(text: string): string {
       .replace(/("(?:ClusterID|MemberID|ID|Leader|DBSize|DBSizeInUse)" : )[0-9a-f]+/g, '$1N')
       .replace(/\b[0-9a-f]{13,16}\b/g, 'HEX')
       .replace(/ +HEX/g, ' HEX')
-      // A look at /health is an entry of the log in etcd, and none here.
+      // A /health request adds a log entry in etcd but not in detcd.
       .replace(/(true, false, 2), \d+, \d+,/g, '$1, I, I,')
       .replace(/("?raft(?:Applied)?Index"?:|"Raft(?:Applied)?Index" : )\d+/g, '$1I')
       .replace(/(took(?:" ?: ?"| = )|"Took" : )[\d.]+[mµn]?s/g, '$1T')
@@ -98,7 +98,8 @@ function normalised(text: string): string {
       .replace(/ +\|/g, ' |')
       .replace(/\| [\d.]+[mµ]?s \|/g, '| T |')
       .replace(/(\| true \| false \| 2) \| \d+ \| \d+ \|/g, '$1 | I | I |')
-      // A member's id is made of its URLs and the second: added twice within one, the id is what exists already, else the URLs.
+      // A new member's id derives from its URLs and the current second. Within one second, the duplicate id
+      // is reported instead of the duplicate URL.
       .replace('member ID already exist', 'Peer URLs already exists')
       // A Go map has no order.
       .replace(
@@ -108,8 +109,8 @@ function normalised(text: string): string {
   );
 }
 
-/** For answers whose order is that of ids, which are each server's own. */
+/** Sorts the tokens of output that is ordered by server-specific ids. */
 export function inAnyOrder(text: string): string {
-  const words = text.replace(/-{3,}/g, '').split(/[\s,|"{}[\]]+/);
-  return words.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0)).join('\n');
+  const tokens = text.replace(/-{3,}/g, '').split(/[\s,|"{}[\]]+/);
+  return tokens.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0)).join('\n');
 }

@@ -1,7 +1,7 @@
-/** Beyond the commands of test/serve/server/sequences.ts: every form of output, and every way to be wrong. */
+/** Extends test/serve/server/sequences.ts with every output format and many usage errors. */
 import type { Step } from '../../serve/server/sequences.ts';
 
-/** `_` in a word stands for a space, `~` for `_`, `''` for an empty word. */
+/** In `line`, `_` stands for a space, `~` for `_` and `''` for an empty argument. */
 const step = (line: string, input?: string): Step => ({
   args: line.split(' ').map((word) => (word === "''" ? '' : word.replaceAll('_', ' ').replaceAll('~', '_'))),
   ...(input === undefined ? {} : { input }),
@@ -9,8 +9,8 @@ const step = (line: string, input?: string): Step => ({
 
 const forms: readonly string[] = ['json', 'fields', 'protobuf', 'table'];
 
-/** Protobuf holds ids as bytes, which nothing here can make equal: only commands whose answer is told otherwise are asked for it. */
-const shownForms = forms.filter((form) => form !== 'protobuf');
+/** Protobuf output contains server-specific ids in binary, which cannot be masked, so it is not compared. */
+const comparedFormats = forms.filter((form) => form !== 'protobuf');
 
 const kinds: readonly string[] = [
   'put f 1 --prev-kv',
@@ -53,7 +53,7 @@ const kinds: readonly string[] = [
   'user delete tim',
 ];
 
-const everyForm = shownForms.flatMap((form) => [
+const everyForm = comparedFormats.flatMap((form) => [
   step(`lease grant 400 -w ${form}`),
   step('lease grant 500'),
   ...kinds.map((line) => step(`${line} -w ${form}`)),
@@ -88,7 +88,7 @@ const texts: readonly Step[] = [
   step('-w fields get k'),
 ];
 
-const wrong: readonly Step[] = [
+const usageErrors: readonly Step[] = [
   step('nonsense'),
   step('put --nonsense a b'),
   step('put -z a b'),
@@ -234,8 +234,8 @@ const connections: readonly Step[] = [
 ];
 
 export const moreSequences: Readonly<Record<string, readonly Step[]>> = {
-  'every form of output': everyForm,
-  'texts and bytes': texts,
-  'what is wrong': wrong,
-  'flags of connections, users and files': connections,
+  'every output format': everyForm,
+  'strings and bytes': texts,
+  'usage errors': usageErrors,
+  'connection, user and file flags': connections,
 };

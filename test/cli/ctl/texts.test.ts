@@ -5,10 +5,10 @@ import { parseDuration } from '../../../cli/ctl/go_values.ts';
 import { parseCompare } from '../../../cli/ctl/txn.ts';
 import { tableOf } from '../../../cli/ctl/output.ts';
 import { allHex, goDuration, goQuote, humanBytes } from '../../../cli/ctl/go_format.ts';
-import { splitLine } from '../../../cli/ctl/words.ts';
-import { runHere } from './programs.ts';
+import { splitLine } from '../../../cli/ctl/arguments.ts';
+import { runInProcess } from './programs.ts';
 
-describe('texts of detcd ctl', () => {
+describe('detcd ctl formatting and parsing', () => {
   it('quotes as Go does', () => {
     const cases: readonly (readonly [string, string])[] = [
       ['plain "x"\\', '"plain \\"x\\"\\\\"'],
@@ -20,7 +20,7 @@ describe('texts of detcd ctl', () => {
     expect(allHex('a\xff' as ByteString)).toBe('\\x61\\xff');
   });
 
-  it('tells sizes and durations as Go programs do', () => {
+  it('formats sizes and durations as Go programs do', () => {
     expect([0, 9, 10, 999, 1000, 9949, 20480, 24576, 1_500_000].map(humanBytes)).toEqual([
       '0 B',
       '9 B',
@@ -65,7 +65,7 @@ describe('texts of detcd ctl', () => {
     ]);
   });
 
-  it('judges a load as etcdctl does', () => {
+  it('grades a load as etcdctl does', () => {
     const load = (latenciesMs: readonly number[], failures: readonly (readonly [string, number])[] = []) =>
       verdictOf({ tookMs: 1000, latenciesMs, failures: new Map(failures) }, 10);
     expect(load(Array.from({ length: 10 }, () => 2))).toEqual({
@@ -76,7 +76,7 @@ describe('texts of detcd ctl', () => {
       ],
       passed: true,
     });
-    // Nine of ten are too few; half a second, and a tenth, is the most.
+    // Just past each limit: 90% of the throughput, 0.5 s latency and 0.1 s standard deviation.
     expect(load([...Array.from({ length: 8 }, () => 0), 501], [['no', 3]])).toEqual({
       lines: [
         'FAIL: too many errors',
@@ -89,7 +89,7 @@ describe('texts of detcd ctl', () => {
     });
   });
 
-  it('reads conditions and lines', () => {
+  it('parses comparisons and command lines', () => {
     expect(parseCompare('mod("a\\x01") > "3"')).toEqual({
       key: 'a\x01',
       result: 'GREATER',
@@ -112,7 +112,7 @@ describe('texts of detcd ctl', () => {
     expect(splitLine(`put "a b"  'c "d"' e\\f`)).toEqual(['put', 'a b', 'c "d"', 'e\\f']);
   });
 
-  it('tells mistakes in one sentence, with the exit code', async () => {
+  it('reports usage errors briefly, with the right exit code', async () => {
     const cases: readonly (readonly [string, number, string])[] = [
       ['', 0, ''],
       ['lease', 0, ''],
@@ -125,7 +125,7 @@ describe('texts of detcd ctl', () => {
         'Error: invalid argument "x" for "--limit" flag: strconv.ParseInt: parsing "x": invalid syntax',
       ],
       ['get a -w x', 4, 'Error: unsupported output format'],
-      ['get a --discovery-srv=example.com', 128, 'Error: --discovery-srv: endpoints from SRV records'],
+      ['get a --discovery-srv=example.com', 128, 'Error: --discovery-srv: SRV discovery is not supported'],
       ['snapshot status /nope', 1, 'Error: stat /nope: no such file or directory'],
       ['snapshot status .', 1, 'Error: open .: is a directory'],
       ['snapshot status package.json', 1, 'Error: invalid database: '],
@@ -140,20 +140,20 @@ describe('texts of detcd ctl', () => {
         `Error: couldn't find local name "x" in the initial cluster configuration`,
       ],
     ];
-    for (const [line, status, said] of cases) {
-      const ran = await runHere(line.split(' ').filter((word) => word !== ''));
-      expect([line, ran.status, ran.err.slice(0, said.length)]).toEqual([line, status, said]);
+    for (const [line, status, expected] of cases) {
+      const ran = await runInProcess(line.split(' ').filter((word) => word !== ''));
+      expect([line, ran.status, ran.err.slice(0, expected.length)]).toEqual([line, status, expected]);
       expect(ran.err).not.toContain(' at ');
       if (status === 0) expect(ran.out).toMatch(/^usage: detcd ctl /);
     }
   });
 
-  it('reads the environment, and tells no value of it', async () => {
-    const unknown = await runHere(['put'], { env: { ETCDCTL_NONSENSE: '1', ETCDCTL_API: '3' } });
+  it('reads the environment without printing its values', async () => {
+    const unknown = await runInProcess(['put'], { env: { ETCDCTL_NONSENSE: '1', ETCDCTL_API: '3' } });
     expect(unknown.err).toBe(
       'warning: unrecognized environment variable ETCDCTL_NONSENSE\nError: put command needs 1 argument and input from stdin or 2 arguments\n',
     );
-    const conflict = await runHere(['--user=a:b', 'get', 'x'], { env: { ETCDCTL_USER: 'root:s3cret' } });
+    const conflict = await runInProcess(['--user=a:b', 'get', 'x'], { env: { ETCDCTL_USER: 'root:s3cret' } });
     expect(conflict.status).toBe(1);
     expect(conflict.err).toContain('conflicting environment variable "ETCDCTL_USER"');
     expect(conflict.err).not.toContain('s3cret');

@@ -1,13 +1,16 @@
-/** etcdctl and `detcd ctl` over TLS, each against a real etcd and `detcd serve`, with and without what they need. */
+/**
+ * Compares etcdctl and `detcd ctl` over TLS against etcd and `detcd serve`, with valid and invalid
+ * credentials.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { guardOf, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { makeCertificates } from '../../serve/server/certificates.ts';
-import { DetcdHere, flagsOf } from '../../serve/server/detcd_here.ts';
-import type { Ran } from '../../serve/server/etcdctl.ts';
-import { Lasting, type Program, programs, runHere, runWith } from './programs.ts';
+import { InProcessDetcd, flagsOf } from '../../serve/server/in_process_detcd.ts';
+import type { CommandResult } from '../../serve/server/etcdctl.ts';
+import { BackgroundCommand, type Program, programs, runInProcess, runWith } from './programs.ts';
 import { freePort } from '../../free_port.ts';
 
 const startMsMax = 10_000;
@@ -26,7 +29,7 @@ interface Server {
   end(): Promise<void>;
 }
 
-/** A real etcd that speaks TLS only: `EtcdProcess` asks for its health without. */
+/** Starts a TLS-only etcd. `EtcdProcess` cannot, because its health check uses plaintext. */
 async function startEtcd(args: readonly string[]): Promise<Server> {
   const [port, peerPort] = [await freePort(), await freePort()];
   const url = `https://127.0.0.1:${port}`;
@@ -43,8 +46,8 @@ async function startEtcd(args: readonly string[]): Promise<Server> {
     guard.kill('SIGKILL');
   };
   const deadline = Date.now() + startMsMax;
-  const ask = [`--endpoints=${url}`, ca, ...as('root'), 'endpoint', 'health'];
-  while ((await runWith('etcdctl', [...ask, '--insecure-skip-tls-verify'])).status !== 0) {
+  const probe = [`--endpoints=${url}`, ca, ...as('root'), 'endpoint', 'health'];
+  while ((await runWith('etcdctl', [...probe, '--insecure-skip-tls-verify'])).status !== 0) {
     if (Date.now() > deadline || child.exitCode !== null) {
       await end();
       throw new Error('etcd with TLS did not start');
@@ -60,38 +63,38 @@ async function withBoth(
   const servers: Server[] = [];
   try {
     servers.push(await startEtcd(args));
-    servers.push(await DetcdHere.start({ scheme: 'https', args }));
+    servers.push(await InProcessDetcd.start({ scheme: 'https', args }));
     await work(servers);
   } finally {
     for (const server of servers) await server.end();
   }
 }
 
-/** Whether it succeeded, and what it then said: why a handshake failed, each library says in its own words. */
-function shown({ status, out, err }: Ran): unknown {
+/** Keeps the output only on success, because each TLS library has its own handshake errors. */
+function summarize({ status, out, err }: CommandResult): unknown {
   return status === 0 ? [status, out] : [status, err.includes('Error: ')];
 }
 
-/** What the programs say of each line, which must be equal. */
+/** Runs each command line with both programs against both servers and expects equal results. */
 async function compare(
   servers: readonly Server[],
   lines: readonly (readonly string[])[],
 ): Promise<unknown[]> {
-  const answers: unknown[] = [];
+  const outcomes: unknown[] = [];
   for (const line of lines) {
-    const told: unknown[] = [];
+    const results: unknown[] = [];
     for (const { url } of servers) {
-      const ask = async (program: Program): Promise<unknown> => {
+      const probe = async (program: Program): Promise<unknown> => {
         const address = line.includes('--no-scheme') ? url.replace('https://', '') : url;
-        const words = line.filter((word) => word !== '--no-scheme');
-        return shown(await runWith(program, [`--endpoints=${address}`, '--command-timeout=1s', ...words]));
+        const args = line.filter((word) => word !== '--no-scheme');
+        return summarize(await runWith(program, [`--endpoints=${address}`, '--command-timeout=1s', ...args]));
       };
-      for (const program of programs) told.push(await ask(program));
+      for (const program of programs) results.push(await probe(program));
     }
-    for (const one of told) expect([line, one]).toEqual([line, told[0]]);
-    answers.push(told[0]);
+    for (const one of results) expect([line, one]).toEqual([line, results[0]]);
+    outcomes.push(results[0]);
   }
-  return answers;
+  return outcomes;
 }
 
 const done = [0, 'OK\n'];
@@ -101,53 +104,53 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
   beforeAll(() => makeCertificates(root, ['server', 'root', 'ann']));
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-  it('with a certificate of the server only', async () => {
+  it('with only a server certificate', async () => {
     await withBoth(given, async (servers) => {
       const put = ['put', 'a', '1'];
-      const answers = await compare(servers, [
+      const outcomes = await compare(servers, [
         [ca, ...put],
         [ca, ...put, '--no-scheme'],
         ['--insecure-transport=false', '--insecure-skip-tls-verify', ...put],
         ['--insecure-transport=false', '--insecure-skip-tls-verify', ...put, '--no-scheme'],
         [ca, '--insecure-transport=false', ...put, '--no-scheme'],
-        // Nobody vouches for the server; another does; no TLS at all.
+        // These fail: no CA, the wrong CA, no TLS, and no CA again.
         put,
         [`--cacert=${file('ann.pem')}`, ...put],
         [...put, '--no-scheme'],
         ['--insecure-transport=false', ...put, '--no-scheme'],
       ]);
-      expect(answers).toEqual([done, done, done, done, done, failed, failed, failed, failed]);
-      // The program itself, whose libraries may have something to say.
+      expect(outcomes).toEqual([done, done, done, done, done, failed, failed, failed, failed]);
+      // Run the real process too, in case a library prints warnings.
       for (const { url } of servers) {
-        const command = new Lasting('detcd ctl', [`--endpoints=${url}`, ca, 'get', 'a']);
+        const command = new BackgroundCommand('detcd ctl', [`--endpoints=${url}`, ca, 'get', 'a']);
         expect([await command.end(), command.out, command.err]).toEqual([0, 'a\n1\n', '']);
       }
     });
   });
 
-  it('with authorities, which ask for a certificate that is nobody by itself', async () => {
+  it('with a trusted CA, which requires a client certificate', async () => {
     await withBoth([...given, trusted], async (servers) => {
-      const answers = await compare(servers, [
+      const outcomes = await compare(servers, [
         [ca, ...as('ann'), 'put', 'a', '1'],
         [ca, 'put', 'a', '1'],
       ]);
-      expect(answers).toEqual([done, failed]);
+      expect(outcomes).toEqual([done, failed]);
     });
   });
 
-  it('with certificates of both, by which auth knows the users', async () => {
+  it('with client certificates that identify users', async () => {
     await withBoth([...given, trusted, '--client-cert-auth', '--bcrypt-cost=4'], async (servers) => {
       const [asRoot, asAnn] = [
         [ca, ...as('root')],
         [ca, ...as('ann')],
       ];
-      const answers = await compare(servers, [
+      const outcomes = await compare(servers, [
         [...asAnn, 'put', 'a', '1'],
         [ca, 'put', 'a', '1'],
         [ca, `--cert=${file('ann.pem')}`, `--key=${file('root.key')}`, 'put', 'a', '1'],
         [ca, `--cert=${file('ann.pem')}`, 'put', 'a', '1'],
       ]);
-      expect(answers.map((answer) => (answer as unknown[])[0])).toEqual([0, 1, 128, 128]);
+      expect(outcomes.map((outcome) => (outcome as unknown[])[0])).toEqual([0, 1, 128, 128]);
       for (const line of [
         [...asRoot, 'user', 'add', 'root:pass'],
         [...asRoot, 'user', 'add', 'ann', '--no-password'],
@@ -161,11 +164,11 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
         [...asRoot, 'auth', 'enable'],
       ])
         for (const { url } of servers)
-          expect(await runHere([`--endpoints=${url}`, ...line])).toMatchObject({ status: 0 });
+          expect(await runInProcess([`--endpoints=${url}`, ...line])).toMatchObject({ status: 0 });
       const users = await compare(servers, [
         [...asAnn, 'get', 'a'],
         [...asAnn, 'put', 'a', '2'],
-        // A password goes before the certificate's name.
+        // A password takes precedence over the certificate's name.
         [...asAnn, '--user=root:pass', 'put', 'a', '2'],
         [...asAnn, '--user=tim', '--password=secret', 'get', 'a'],
         [...asRoot, '--user=tim:secret', 'put', 'a', '3'],
@@ -176,17 +179,17 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
     });
   });
 
-  it('with a certificate that the server makes itself', async () => {
+  it('with a self-signed server certificate', async () => {
     await withBoth(['--auto-tls'], async (servers) => {
-      const answers = await compare(servers, [
+      const outcomes = await compare(servers, [
         ['--insecure-skip-tls-verify', '--insecure-transport=false', 'put', 'a', '1'],
         ['--insecure-skip-tls-verify', '--insecure-transport=false', 'get', 'a', '--no-scheme'],
         ['put', 'a', '1'],
       ]);
-      expect(answers).toEqual([done, [0, 'a\n1\n'], failed]);
-      // etcdctl 3.5's behaviour; 3.4 overlooks the flag unless --insecure-transport=false stands with it.
+      expect(outcomes).toEqual([done, [0, 'a\n1\n'], failed]);
+      // This matches etcdctl 3.5. Version 3.4 ignores the flag without --insecure-transport=false.
       for (const { url } of servers)
-        expect((await runHere([`--endpoints=${url}`, '--insecure-skip-tls-verify', 'get', 'a'])).out).toBe(
+        expect((await runInProcess([`--endpoints=${url}`, '--insecure-skip-tls-verify', 'get', 'a'])).out).toBe(
           'a\n1\n',
         );
     });

@@ -3,7 +3,7 @@ import type { ByteString } from '../../../core/base/bytes.ts';
 import { nodeId } from '../../../core/base/ids.ts';
 import type { EtcdClient, Task, WatchHandle } from '../../../core/client/api.ts';
 import { bytes, prefixRange, text } from '../../../core/client/keys.ts';
-import { type Attempt, deadlineNs, done, failure } from '../../../core/client/recipes/attempt.ts';
+import { type RecipeResult, deadlineNs, done, failure } from '../../../core/client/recipes/attempt.ts';
 import { DoubleBarrier } from '../../../core/client/recipes/barrier.ts';
 import type { Leader } from '../../../core/client/recipes/election.ts';
 import {
@@ -12,7 +12,7 @@ import {
   type SelfMetadata,
   type Step,
 } from '../../../core/client/recipes/follow.ts';
-import { joinLine, type Ownership } from '../../../core/client/recipes/lock.ts';
+import { joinWaitQueue, type Ownership } from '../../../core/client/recipes/lock.ts';
 import type { MirrorEnds } from '../../../core/client/recipes/mirror.ts';
 import { withNamespace } from '../../../core/client/recipes/namespace.ts';
 import { type Claim, Queue } from '../../../core/client/recipes/queue.ts';
@@ -41,11 +41,11 @@ import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import type { Workload } from '../../../sim/services/etcd/scenario.ts';
 import { isThorough } from '../../runs.ts';
 
-/** Runs are shorter than the scenarios', for tests are to be quick. */
+/** Shorter than the scenarios' own durations, to keep the tests fast. */
 const shortMs = isThorough ? 20_000 : 8000;
 const seedsMax = 8;
 
-/** Whether the broken recipe breaks this promise of its scenario within a few seeds. */
+/** Whether the workload violates the given check within a few seeds. */
 function caught(scenario: EtcdScenario, workload: Workload, check: string, durationMs = shortMs): boolean {
   for (let seed = 1; seed <= seedsMax; seed++) {
     const { verdict } = runScenario({
@@ -58,18 +58,18 @@ function caught(scenario: EtcdScenario, workload: Workload, check: string, durat
   return false;
 }
 
-function* withoutWaiting(session: Session, name: string, value: string): Task<Attempt<Ownership>> {
+function* withoutWaiting(session: Session, name: string, value: string): Task<RecipeResult<Ownership>> {
   const untilNs = yield* deadlineNs(session.client, 3000);
-  return yield* joinLine(session, bytes(`${name}/`), bytes(value), untilNs);
+  return yield* joinWaitQueue(session, bytes(`${name}/`), bytes(value), untilNs);
 }
 
-describe('a broken recipe is found by its scenario', () => {
+describe('each recipe’s scenario detects a broken implementation', () => {
   it('a lock that does not wait for the predecessor', () => {
     const lock = (session: Session) => withoutWaiting(session, 'lock', '');
     expect(caught(recipeLock, lockWorkload({ ...lockParts, lock }), 'lock/single-holder')).toBe(true);
   });
 
-  it('a register behind a lock that does not look at the token', () => {
+  it('a lock-protected register that ignores the fencing token', () => {
     const write: typeof lockParts.write = function* (etcd, _, value) {
       const put = yield* etcd.put(bytes('protected'), bytes(value));
       return put.status === 'ok'
@@ -97,13 +97,13 @@ describe('a broken recipe is found by its scenario', () => {
     expect(caught(scenario, scenario.workload as Workload, 'recipe/no-watch-gap')).toBe(true);
   });
 
-  it('an election that everybody wins', () => {
+  it('an election that every candidate wins', () => {
     const campaign = (session: Session, value: string) => withoutWaiting(session, 'election', value);
     const workload = electionWorkload({ ...electionParts, campaign });
     expect(caught(recipeElection, workload, 'election/single-leader')).toBe(true);
   });
 
-  it('an observer that asks members for what they happen to know', () => {
+  it('an observer that uses serializable reads', () => {
     const observer = (etcd: EtcdClient) => ({
       *next(): Task<Leader | null> {
         yield* etcd.sleep(50);
@@ -126,7 +126,7 @@ describe('a broken recipe is found by its scenario', () => {
     expect(caught(recipeBarrier, barrierWorkload({ barrier }), 'barrier/enter-together')).toBe(true);
   });
 
-  it('a double barrier that nobody waits at in the end', () => {
+  it('a double barrier whose leave does not wait', () => {
     const leaving: typeof barrierParts.barrier = (session, round, participant) => ({
       enter: (ms) => barrierParts.barrier(session, round, participant).enter(ms),
       *leave() {
@@ -137,22 +137,22 @@ describe('a broken recipe is found by its scenario', () => {
     expect(caught(recipeBarrier, barrierWorkload({ barrier: leaving }), 'barrier/leave-together')).toBe(true);
   });
 
-  it('a queue that takes without a txn', () => {
+  it('a queue that dequeues without a txn', () => {
     const workload = queueWorkload((etcd) => new CarelessQueue(etcd));
     expect(caught(recipeQueue, workload, 'queue/fifo')).toBe(true);
   });
 
-  it('a priority queue that goes by age alone', () => {
+  it('a priority queue that ignores priorities', () => {
     expect(caught(recipePriorityQueue, queueWorkload(fifoQueue), 'queue/priority-order')).toBe(true);
   });
 
-  it('transactions that do not look whether what they read has changed', () => {
+  it('transactions that do not validate their reads', () => {
     const workload = bankWorkload(['read-committed']);
     expect(caught(recipeStm, workload, 'stm/serializability')).toBe(true);
     expect(caught(recipeStm, workload, 'stm/balance-conservation')).toBe(true);
   });
 
-  it('a namespace in which a range without end has none', () => {
+  it('a namespace that does not limit unbounded ranges', () => {
     const leaky = (client: EtcdClient, prefix: ByteString): EtcdClient => {
       const whole = withNamespace(client, prefix);
       const own = (key: ByteString) => `${prefix}${key}` as ByteString;
@@ -173,15 +173,15 @@ describe('a broken recipe is found by its scenario', () => {
   const gone = 'discovery/timely-removal';
 
   it('a registration without a lease', () => {
-    const register = function* (session: Session, instance: string): Task<Attempt<{ revision: number }>> {
+    const register = function* (session: Session, instance: string): Task<RecipeResult<{ revision: number }>> {
       const put = yield* session.client.put(bytes(`services/shop/${instance}`), bytes('x'));
       return put.status === 'ok' ? done({ revision: put.response.header.revision }) : failure(put);
     };
     expect(caught(recipeDiscovery, discoveryWorkload({ register }), gone)).toBe(true);
   });
 
-  it('a registration on a lease that nobody renews', () => {
-    const register = function* (session: Session, instance: string): Task<Attempt<{ revision: number }>> {
+  it('a registration whose lease is never renewed', () => {
+    const register = function* (session: Session, instance: string): Task<RecipeResult<{ revision: number }>> {
       const other = yield* openSession(session.client, 2, 3000);
       if (other.status !== 'ok') return other;
       yield* other.value.abandon();
@@ -192,12 +192,12 @@ describe('a broken recipe is found by its scenario', () => {
     expect(caught(recipeDiscovery, discoveryWorkload({ register }), gone)).toBe(true);
   });
 
-  it('a follower that watches from now on after it has read', () => {
+  it('a follower that leaves a gap between its read and its watch', () => {
     const workload = configWorkload({ follow: (etcd) => new ForgetfulFollower(etcd) });
     expect(caught(recipeConfig, workload, 'config/convergence')).toBe(true);
   });
 
-  it('metadata whose mapping and data are followed one by one', () => {
+  it('metadata whose mapping and data are followed separately', () => {
     const serve = (etcd: EtcdClient) => new TornMetadata(etcd);
     expect(caught(recipeSelfMetadata, metadataWorkload({ serve }), 'metadata/correct-owner')).toBe(true);
   });
@@ -222,7 +222,7 @@ class CarelessQueue {
     return this.honest.enqueue(value);
   }
 
-  *dequeue(_: ByteString, timeoutMs: number): Task<Attempt<Claim>> {
+  *dequeue(_: ByteString, timeoutMs: number): Task<RecipeResult<Claim>> {
     const order = { sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 } as const;
     const got = yield* this.etcd.range({ ...prefixRange(bytes('queue/items/')), ...order });
     if (got.status !== 'ok') return failure(got);
@@ -236,7 +236,7 @@ class CarelessQueue {
     return done({ value: kv.value, key: kv.key, revision: deleted.response.header.revision });
   }
 
-  *acknowledge(): Task<Attempt<boolean>> {
+  *acknowledge(): Task<RecipeResult<boolean>> {
     yield* this.etcd.sleep(0);
     return done(true);
   }
@@ -263,10 +263,10 @@ class ForgetfulFollower {
       yield* this.etcd.sleep(500);
       this.watch = yield* this.etcd.watch(range);
     } else {
-      const answer = yield* this.watch.next(timeoutMs);
-      if (answer?.kind !== 'events') return null;
-      for (const { kv } of answer.events) this.values.set(kv.key.slice(7) as ByteString, kv.value);
-      this.revision = answer.events[answer.events.length - 1]?.kv.mod_revision ?? 0;
+      const update = yield* this.watch.next(timeoutMs);
+      if (update?.kind !== 'events') return null;
+      for (const { kv } of update.events) this.values.set(kv.key.slice(7) as ByteString, kv.value);
+      this.revision = update.events[update.events.length - 1]?.kv.mod_revision ?? 0;
     }
     return { revision: this.revision, values: new Map(this.values) };
   }
@@ -310,7 +310,7 @@ class CarelessMirror {
     this.ends = ends;
   }
 
-  *next(timeoutMs: number): Task<Attempt<Step | null>> {
+  *next(timeoutMs: number): Task<RecipeResult<Step | null>> {
     const { source, destination, positionKey } = this.ends;
     this.follower ??= new Follower(source, this.ends.sourcePrefix);
     const step = yield* this.follower.next(timeoutMs);

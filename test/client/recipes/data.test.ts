@@ -25,14 +25,14 @@ function* contents(etcd: EtcdClient, prefix: string): Task<string[]> {
 }
 
 describe('queues', () => {
-  it('first in, first out; an item that was not acknowledged comes again, to the same consumer only', () => {
+  it('are FIFO, and redeliver an unacknowledged item only to the same consumer', () => {
     const seen: string[] = [];
     together('queue', function* ({ etcd }) {
       const queue = new Queue(etcd, bytes('q'));
       for (const value of ['a', 'b', 'c']) ok(yield* queue.enqueue(bytes(value)));
       const first = ok(yield* queue.dequeue(bytes('one'), 1000));
       seen.push(text(first.value), text(ok(yield* queue.dequeue(bytes('two'), 1000)).value));
-      // It comes back after a crash.
+      // The consumer returns after a crash.
       seen.push(text(ok(yield* queue.dequeue(bytes('one'), 1000)).value));
       seen.push(
         String(ok(yield* queue.acknowledge(first, 1000))),
@@ -59,7 +59,7 @@ describe('queues', () => {
     expect(seen).toEqual(['late']);
   });
 
-  it('the most urgent first, among equals the oldest', () => {
+  it('a priority queue delivers the most urgent item first, and is FIFO within a priority', () => {
     const seen: string[] = [];
     together('priority', function* ({ etcd }) {
       const queue = new PriorityQueue(etcd, bytes('q'));
@@ -83,7 +83,10 @@ describe('queues', () => {
 });
 
 describe('transactions', () => {
-  /** What happens to a transaction that read `a` and blindly writes `b` if somebody changes a key before it commits. */
+  /**
+   * Counts the conflicts of a transaction that reads `a` and blindly writes `b`, if `changed` is written
+   * before it commits.
+   */
   function conflictsOf(isolation: Isolation, changed: string): number {
     let conflicts = -1;
     together(`stm ${isolation} ${changed}`, function* ({ etcd }) {
@@ -107,7 +110,7 @@ describe('transactions', () => {
     return conflicts;
   }
 
-  it('conflict by what their isolation looks at', () => {
+  it('conflict according to their isolation level', () => {
     expect(conflictsOf('serializable-snapshot', 'a')).toBe(1);
     expect(conflictsOf('serializable-snapshot', 'b')).toBe(1);
     expect(conflictsOf('serializable', 'a')).toBe(1);
@@ -117,7 +120,7 @@ describe('transactions', () => {
     expect(conflictsOf('read-committed', 'a')).toBe(0);
   });
 
-  it('read one revision, see their own writes, and start again when the snapshot was compacted', () => {
+  it('read at one revision, see their own writes, and retry if that revision is compacted', () => {
     const seen: unknown[] = [];
     together('snapshot', function* ({ etcd }) {
       yield* etcd.put(bytes('a'), bytes('1'));
@@ -149,7 +152,7 @@ describe('transactions', () => {
 });
 
 describe('a namespace', () => {
-  it('adds its prefix to all that goes in, and takes it off all that comes out', () => {
+  it('adds its prefix to requests and strips it from responses', () => {
     const seen: unknown[] = [];
     together('namespace', function* ({ etcd }) {
       for (const key of ['a/x', 'b', 'c']) yield* etcd.put(bytes(key), bytes('other'));
@@ -182,15 +185,15 @@ describe('a namespace', () => {
       if (called.status === 'ok' && called.response.kind === 'delete_range') {
         seen.push(called.response.delete_range.prev_kvs.map(({ key }) => key));
       }
-      const answer = yield* watch.next(2000);
-      seen.push(answer?.kind === 'events' && answer.events[0]?.kv.key);
+      const update = yield* watch.next(2000);
+      seen.push(update?.kind === 'events' && update.events[0]?.kv.key);
       const deleted = yield* own.delete(endOfKeys, { range_end: endOfKeys });
       seen.push(deleted.status === 'ok' && deleted.response.deleted, yield* contents(etcd, ''));
     });
     expect(seen).toEqual([['k', 'l'], ['l'], ['k'], ['k'], 'k', 1, ['a/x=other', 'b=other', 'c=other']]);
   });
 
-  it('tells the keys of a lease that are its own', () => {
+  it('lists only a lease’s keys inside the namespace', () => {
     let keys: readonly ByteString[] = [];
     together('leased', function* ({ etcd }) {
       const session = ok(yield* openSession(etcd, 5, 5000));
@@ -198,15 +201,15 @@ describe('a namespace', () => {
       const own = withNamespace(etcd, bytes('b/'));
       yield* own.put(bytes('k'), bytes(''), { lease });
       yield* etcd.put(bytes('elsewhere'), bytes(''), { lease });
-      const told = yield* own.leaseTimeToLive(lease, true);
-      if (told.status === 'ok') ({ keys } = told.response);
+      const outcome = yield* own.leaseTimeToLive(lease, true);
+      if (outcome.status === 'ok') ({ keys } = outcome.response);
     });
     expect(keys).toEqual(['k']);
   });
 });
 
 describe('followers', () => {
-  it('show a snapshot, then each revision by itself, and a snapshot again where the history is gone', () => {
+  it('report a snapshot, then one step per revision, and a new snapshot after a compaction', () => {
     const seen: string[] = [];
     together('follow', function* ({ etcd }) {
       yield* etcd.put(bytes('p/a'), bytes('1'));
@@ -261,7 +264,7 @@ describe('followers', () => {
     expect(size).toBe(1200);
   });
 
-  it('of a configuration: all of it at each change; a publisher who is late is refused', () => {
+  it('of a configuration get all values on each change, and a stale publish is rejected', () => {
     const seen: unknown[] = [];
     together('config', function* ({ etcd }) {
       const prefix = bytes('config/');
@@ -282,7 +285,7 @@ describe('followers', () => {
     ]);
   });
 
-  it('of services: instances come, change their address, and are taken off by their own session only', () => {
+  it('of a service see registrations and address changes, and only the owning session can unregister', () => {
     const seen: unknown[] = [];
     together('services', function* ({ etcd }) {
       const [one, two] = [ok(yield* openSession(etcd, 5, 5000)), ok(yield* openSession(etcd, 5, 5000))];
@@ -312,7 +315,7 @@ describe('followers', () => {
     expect(seen).toEqual(['a 1.1.1.1, b 2.2.2.2', false, true, 'b 3.3.3.3', '']);
   });
 
-  it('of metadata: an address is told its own, by value and by folder', () => {
+  it('of metadata return only an address’s own values and folders', () => {
     const seen: unknown[] = [];
     together('metadata', function* ({ etcd }) {
       const values = new Map(
@@ -346,7 +349,7 @@ describe('a mirror', () => {
     positionKey: bytes('position'),
   });
 
-  it('copies what is there and what comes, goes on where another stopped, and gives up when it is overtaken', () => {
+  it('copies existing and new keys, resumes from another mirror’s position, and stops when overtaken', () => {
     const seen: unknown[] = [];
     together('mirror', function* ({ etcd }) {
       yield* etcd.put(bytes('s/a'), bytes('1'));
@@ -365,7 +368,7 @@ describe('a mirror', () => {
     expect(seen).toEqual([['d/a=1'], ['d/b=2'], 0, 'lost', null]);
   });
 
-  it('reads all again where the history is gone, and writes more keys than a txn takes', () => {
+  it('rereads everything after a compaction, and splits writes that exceed one txn', () => {
     const seen: unknown[] = [];
     together('mirror pages', function* ({ etcd }) {
       yield* etcd.put(bytes('s/gone'), bytes('1'));

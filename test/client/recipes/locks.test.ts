@@ -9,7 +9,7 @@ import type { Script } from '../../../sim/world/script.ts';
 import { ok, together } from './support.ts';
 
 describe('a session', () => {
-  it('lives on while it is renewed, and takes what is attached with it when it is closed', () => {
+  it('stays alive while it is renewed, and deletes its keys when it is closed', () => {
     const seen: unknown[] = [];
     together('session', function* ({ etcd }) {
       const session = ok(yield* openSession(etcd, 2, 5000));
@@ -20,13 +20,13 @@ describe('a session', () => {
       seen.push(yield* session.isAlive());
       const got = yield* etcd.get(bytes('k'));
       seen.push(got.status === 'ok' && got.response.kvs.length);
-      // A second time there is nothing to end.
+      // Closing again is a no-op.
       seen.push((yield* session.close(3000)).status);
     });
     expect(seen).toEqual([true, false, 0, 'ok']);
   });
 
-  it('ends after its time to live when it is abandoned', () => {
+  it('expires after its TTL when it is abandoned', () => {
     const counts: number[] = [];
     together('abandoned', function* ({ etcd }) {
       const session = ok(yield* openSession(etcd, 2, 5000));
@@ -55,7 +55,7 @@ describe('a mutex', () => {
     ok(yield* mutex.unlock(ownership, 3000));
   }
 
-  it('is held by one after the other, in the order of their coming', () => {
+  it('is held by one client at a time, in arrival order', () => {
     const log: string[] = [];
     together(
       'mutex',
@@ -66,7 +66,7 @@ describe('a mutex', () => {
     expect(log).toEqual(['c1 in', 'c1 out', 'c2 in', 'c2 out', 'c3 in', 'c3 out']);
   });
 
-  it('gives growing tokens, is given up once, and tryLock does not wait or leave a place', () => {
+  it('issues increasing tokens, unlocks once, and tryLock neither waits nor leaves a key', () => {
     const seen: unknown[] = [];
     together('tokens', function* ({ etcd }) {
       const [one, two] = [ok(yield* openSession(etcd, 5, 5000)), ok(yield* openSession(etcd, 5, 5000))];
@@ -75,7 +75,7 @@ describe('a mutex', () => {
       seen.push((yield* other.tryLock()).status);
       const places = yield* etcd.range(prefixRange(bytes('lock/')));
       seen.push(places.status === 'ok' && places.response.kvs.length);
-      // The same session has the lock it has.
+      // Locking again in the same session returns the same token.
       seen.push(ok(yield* mine.lock(1000)).token === first.token);
       seen.push(ok(yield* mine.unlock(first, 1000)), ok(yield* mine.unlock(first, 1000)));
       const second = ok(yield* other.lock(1000));
@@ -84,7 +84,7 @@ describe('a mutex', () => {
     expect(seen).toEqual(['timeout', 1, true, true, false, true]);
   });
 
-  it('passes on when a holder dies, whose guarded writes are refused then', () => {
+  it('passes to the next waiter when the holder dies, and the old holder’s guarded writes fail', () => {
     const seen: unknown[] = [];
     together('dies', function* ({ etcd }) {
       const one = ok(yield* openSession(etcd, 2, 5000));
@@ -101,7 +101,7 @@ describe('a mutex', () => {
     expect(seen).toEqual([false, true]);
   });
 
-  it('does not believe to hold it when its own key has gone while it waited', () => {
+  it('returns lost if the waiter’s own key was deleted while it waited', () => {
     let status = '';
     together(
       'own key',
@@ -109,7 +109,7 @@ describe('a mutex', () => {
         const session = ok(yield* openSession(etcd, 5, 5000));
         ok(yield* new Mutex(session, bytes('lock')).lock(1000));
         yield* etcd.sleep(2000);
-        // Both keys go at one revision, as when leases end together.
+        // Both keys are deleted at one revision, as if the leases expired together.
         const { key, range_end } = prefixRange(bytes('lock/'));
         yield* etcd.delete(key, { range_end });
       },
@@ -123,8 +123,8 @@ describe('a mutex', () => {
   });
 });
 
-describe('a fence', () => {
-  it('accepts tokens that do not go down, and remembers the highest', () => {
+describe('a fenced register', () => {
+  it('accepts a token only if it is at least the highest seen', () => {
     const seen: unknown[] = [];
     together('fence', function* ({ etcd }) {
       const register = new FencedRegister(etcd, bytes('register'));
@@ -139,7 +139,7 @@ describe('a fence', () => {
 });
 
 describe('an election', () => {
-  it('is won by one, whose word is heard, and who can’t speak any more afterwards', () => {
+  it('has one leader, whose proclamations are observed, and which cannot proclaim after resigning', () => {
     const seen: string[] = [];
     const statuses: string[] = [];
     together(
@@ -175,7 +175,7 @@ describe('an election', () => {
 });
 
 describe('barriers', () => {
-  it('a gate keeps those who come while it is closed', () => {
+  it('a barrier blocks waiters while it is held', () => {
     const log: string[] = [];
     together(
       'gate',
@@ -206,7 +206,7 @@ describe('barriers', () => {
     expect(log.indexOf('passes')).toBeGreaterThan(log.indexOf('opens'));
   });
 
-  it('a double barrier lets all in when the last has come, and out when the last has left', () => {
+  it('a double barrier opens when the last participant enters, and again when the last leaves', () => {
     const log: string[] = [];
     const script = (comesMs: number, worksMs: number) =>
       function* ({ etcd, number }: WorkloadClient): Script {

@@ -1,14 +1,14 @@
-import type { Attempt } from '../../../core/client/recipes/attempt.ts';
+import type { RecipeResult } from '../../../core/client/recipes/attempt.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Cluster } from '../../../sim/services/etcd/cluster.ts';
 import type { WorkloadClient } from '../../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../../sim/world/script.ts';
 import { runMs, simulated } from '../simulated.ts';
 
-/** A world of three members without faults, in which each script is a client, until all scripts have ended. */
+/** Runs each script as a client of a three-member cluster without faults, until all have finished. */
 export function together(seed: string, ...scripts: ((client: WorkloadClient) => Script)[]): Cluster {
   const cluster = simulated(`recipes/${seed}`, scripts.length);
-  // Until the members know what all of them can do.
+  // Wait until the cluster version is decided.
   runMs(cluster, 3000);
   scripts.forEach((script, at) => {
     const actor = cluster.clients[at];
@@ -20,8 +20,8 @@ export function together(seed: string, ...scripts: ((client: WorkloadClient) => 
   return cluster;
 }
 
-/** What an attempt must have brought. */
-export function ok<Value>(attempt: Attempt<Value>): Value {
+/** Returns the result's value, or throws if it is not ok. */
+export function ok<Value>(attempt: RecipeResult<Value>): Value {
   if (attempt.status !== 'ok') throw new Error(`expected ok, got ${JSON.stringify(attempt)}`);
   return attempt.value;
 }

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
-import { type Identity, nobody, type Step } from '../steps.ts';
+import { type Identity, anonymous, type Step } from '../steps.ts';
 import type { Symbolic } from '../symbolic.ts';
 import { key, rangeEnd, yes } from './values.ts';
 
@@ -73,7 +73,7 @@ export const authRequest: Request = fc.oneof(
 );
 
 export const identity: fc.Arbitrary<Identity> = fc.oneof(
-  { weight: 1, arbitrary: fc.constantFrom<Identity>('nobody', 'forger') },
+  { weight: 1, arbitrary: fc.constantFrom<Identity>('anonymous', 'forger') },
   {
     weight: 8,
     arbitrary: fc.constantFrom<Identity>(
@@ -114,21 +114,24 @@ const turnOn: readonly ClientRequest[] = [
 
 function mostOf(requests: readonly ClientRequest[]): fc.Arbitrary<readonly Step[]> {
   const steps = requests.map((request) => {
-    const step: Step = { kind: 'call', as: nobody, request };
-    // Shrinks to leaving it out.
-    return fc.integer({ min: 0, max: 60 }).map((chance): readonly Step[] => (chance === 0 ? [] : [step]));
+    const step: Step = { kind: 'call', as: anonymous, request };
+    // Shrinks towards omitting the step.
+    return fc.integer({ min: 0, max: 60 }).map((roll): readonly Step[] => (roll === 0 ? [] : [step]));
   });
   return fc.tuple(...steps).map((parts) => parts.flat());
 }
 
-/** Users, roles with some permissions, auth on, everybody logged in; now and then a part is missing. */
+/**
+ * Creates users and roles with some permissions, enables auth and logs everyone in. Occasionally omits a
+ * step.
+ */
 export const authSetUp: fc.Arbitrary<readonly Step[]> = fc
   .tuple(
     mostOf(setUp),
     fc.array(
       fc.record({ name: fc.constantFrom(reader, writer), perm: permission }).map((granted): Step => ({
         kind: 'call',
-        as: nobody,
+        as: anonymous,
         request: { kind: 'role_grant_permission', role_grant_permission: granted } as ClientRequest,
       })),
       { minLength: 1, maxLength: 5 },

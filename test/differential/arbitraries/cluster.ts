@@ -16,13 +16,13 @@ const goodUrls = fc.uniqueArray(
   { minLength: 1, maxLength: 2 },
 );
 
-/** Learners only: a voter that is not there would leave the one member without a majority. */
+/** Adds only learners, because an absent voter would cost the single member its quorum. */
 const memberRequest: Request = fc.oneof(
   fc.constant({ kind: 'member_list' as const, member_list: {} }),
   peerUrls.map((peerURLs) => ({ kind: 'member_add' as const, member_add: { peerURLs, isLearner: true } })),
   member.map((ID) => ({ kind: 'member_remove' as const, member_remove: { ID } })),
   member.map((ID) => ({ kind: 'member_promote' as const, member_promote: { ID } })),
-  // Addresses that are none, or are missing, end an etcd 3.4 that knows the member.
+  // Invalid or missing peer URLs for an existing member crash etcd 3.4.
   fc
     .oneof(
       fc.record({ ID: member, peerURLs: goodUrls }),
@@ -31,7 +31,7 @@ const memberRequest: Request = fc.oneof(
     .map((member_update) => ({ kind: 'member_update' as const, member_update })),
 );
 
-/** Not of member 0 and no kind: an alarm whose record is empty ends every member of etcd 3.4. */
+/** Avoids member 0 with type NONE: that empty alarm record crashes every etcd 3.4 member. */
 const alarmRequest: Request = fc
   .record({
     action: fc.constantFrom('GET', 'GET', 'ACTIVATE', 'DEACTIVATE', 'DEACTIVATE'),

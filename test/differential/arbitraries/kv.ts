@@ -33,7 +33,7 @@ const wholeRange = fc.record(
   keyOnly,
 );
 
-/** Few options at a time, so that one does not hide what another does. */
+/** Sets few options at a time, so that one does not mask another. */
 const plainRange = fc.oneof(
   fc.record({ key: anyKey, range_end: rangeEnd, limit }, keyOnly),
   fc.record({ key, range_end: rangeEnd, revision, serializable: yes }, keyOnly),
@@ -66,7 +66,7 @@ export const deleteRangeRequest: fc.Arbitrary<DeleteRangeRequest> = fc.record(
   keyOnly,
 );
 
-/** Leases are compared by size only with ids that both sides know: those that they choose have no common order. */
+/** Ordered lease compares use only fixed ids, because the two sides generate ids in different orders. */
 const operand = fc.oneof(
   fc.record({ target: fc.constant('VERSION'), version: fc.integer({ min: 0, max: 4 }) }),
   fc.record({ target: fc.constant('CREATE'), create_revision: revision }),
@@ -120,7 +120,7 @@ function requestOp(depth: number): fc.Arbitrary<Symbolic<RequestOp>> {
   return fc.oneof(...leaves, { weight: 2, arbitrary: nested });
 }
 
-/** At and around the bound of 128 operations, flat and nested. */
+/** Txns near the limit of 128 operations, flat and nested. */
 const longTxn: fc.Arbitrary<Symbolic<TxnRequest>> = fc
   .record({ outer: fc.integer({ min: 126, max: 130 }), inner: fc.integer({ min: 0, max: 3 }) })
   .map(({ outer, inner }) => {
@@ -134,7 +134,7 @@ const longTxn: fc.Arbitrary<Symbolic<TxnRequest>> = fc
   });
 const keyOfReads = 'a' as RangeRequest['key'];
 
-/** Puts and deletes of few keys each, most of them distinct: txns that are done. */
+/** Txns that put a few distinct keys, so that most of them are valid. */
 const writingTxn: fc.Arbitrary<Symbolic<TxnRequest>> = fc
   .record({
     compare: fc.array(compare, { maxLength: 1 }),

@@ -6,7 +6,9 @@ import { lease, yes } from './values.ts';
 
 type Request = fc.Arbitrary<Symbolic<ClientRequest>>;
 
-/** Short ones would end while the sequence runs, here or there: see `Comparison`, which ends them at once. */
+/**
+ * A short lease could expire during the sequence on one side only, so `Comparison` revokes it immediately.
+ */
 const ttl = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom(60, 600, 3600) },
   {

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
-import { type Identity, nobody, type Step } from '../steps.ts';
+import { type Identity, anonymous, type Step } from '../steps.ts';
 import type { Symbolic } from '../symbolic.ts';
 import { authenticate, authRequest, authSetUp, identity } from './auth.ts';
 import { clusterRequest, hashRequest } from './cluster.ts';
@@ -22,12 +22,12 @@ const write: Request = fc.oneof(
 const read: Request = rangeRequest.map((range) => ({ kind: 'range' as const, range }));
 const compact: Request = compactionRequest.map((body) => ({ kind: 'compact' as const, compact: body }));
 
-const calls = (request: Request, as: fc.Arbitrary<Identity> = fc.constant(nobody)): fc.Arbitrary<Step> =>
+const calls = (request: Request, as: fc.Arbitrary<Identity> = fc.constant(anonymous)): fc.Arbitrary<Step> =>
   fc.record({ kind: fc.constant('call'), as, request });
-const watches = (as: fc.Arbitrary<Identity> = fc.constant(nobody)): fc.Arbitrary<Step> =>
+const watches = (as: fc.Arbitrary<Identity> = fc.constant(anonymous)): fc.Arbitrary<Step> =>
   fc.record({ kind: fc.constant('watch'), as, request: watchRequest });
 
-/** A kind of sequence: what it is about decides what is drawn how often. */
+/** A kind of sequence, defined by how often each kind of step is drawn. */
 export interface Profile {
   readonly name: string;
   readonly steps: (maxLength: number) => fc.Arbitrary<readonly Step[]>;

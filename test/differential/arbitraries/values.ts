@@ -2,15 +2,15 @@ import * as fc from 'fast-check';
 import type { ByteString } from '../../../core/base/bytes.ts';
 import type { LeaseRef, MemberRef, RevisionRef } from '../symbolic.ts';
 
-/** Few keys, so that operations meet; with bytes that text can't hold, and keys that are prefixes of others. */
+/** Few keys, so that operations collide. Includes invalid UTF-8, and keys that are prefixes of others. */
 export const keys = ['a', 'a\0', 'ab', 'b', 'c', '\0', '\xff', '\xff\xff'] as ByteString[];
 export const key = fc.constantFrom(...keys);
-/** The empty key, which most requests refuse, comes rarely. */
+/** Rarely the empty key, which most requests reject. */
 export const anyKey = fc.oneof(
   { weight: 40, arbitrary: key },
   { weight: 1, arbitrary: fc.constant('' as ByteString) },
 );
-/** Ends below the key, equal to it, behind all keys, and the open one. */
+/** Range ends below the key, equal to it, above it and unbounded. */
 export const rangeEnd = fc.oneof(
   { weight: 3, arbitrary: fc.constantFrom(...(['\0', 'b', 'd', ''] as ByteString[])) },
   { weight: 2, arbitrary: key },
@@ -20,7 +20,7 @@ export const value = fc.constantFrom(...(['', '0', '1', 'xy', '\x80\xfe', 'v'.re
 const near = (base: RevisionRef['base'], min: number, max: number): fc.Arbitrary<RevisionRef> =>
   fc.integer({ min, max }).map((plus): RevisionRef => ({ ref: 'revision', base, plus }));
 
-/** Present, old, compacted, future, none, negative. */
+/** Current, old, compacted, future, zero and negative revisions. */
 export const revision: fc.Arbitrary<number | RevisionRef> = fc.oneof(
   { weight: 6, arbitrary: near('current', -8, 0) },
   { weight: 2, arbitrary: near('compacted', -2, 3) },

@@ -5,9 +5,9 @@ import { bundle } from '../../../sim/runtimes/node/bundler.ts';
 import { project, simulated } from './project.ts';
 
 function logsOf(files: Readonly<Record<string, string>>): string[] {
-  const { said, violations } = simulated(files, (node) => ({ machines: { a: node('a.ts') } }));
+  const { lines, violations } = simulated(files, (node) => ({ machines: { a: node('a.ts') } }));
   expect(violations).toEqual([]);
-  return said;
+  return lines;
 }
 
 it('evaluates CommonJS and ES imports in source order', () => {

@@ -1,4 +1,4 @@
-/** Node programs as a person runs them: the documented test under vitest, and the built command. */
+/** Node programs as a user runs them: the tutorial's test under vitest, and the built CLI. */
 import { spawn, spawnSync } from 'node:child_process';
 import { on, once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -23,24 +23,24 @@ const alone = (program: string) => ({
   'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
 });
 
-it('the documented test is red, shrunk and shown', () => {
+it('the documented test fails, is shrunk and writes a timeline', () => {
   const { stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
     cwd: project(documented),
     ...limits,
   });
   expect(stderr).toMatch(
-    /came twice[^]*charged \{ invoice[^]*faults will do[^]*timeline: file:[^]*again: DETCD_SEED=\d/,
+    /occurred twice[^]*charged \{ invoice[^]*Shrunk to \d+ of \d+ faults[^]*timeline: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 
 it('the documented file is run, replayed, forked, shrunk and swarmed', () => {
   const folder = project(documented);
   const trace = ['out/trace.detcd', '--scenario', 'billing.ts'];
-  expect(detcdIn(folder, 'run', 'billing.ts', '--out', 'out').out).toContain('came twice');
-  expect(detcdIn(folder, 'replay', ...trace).out).toContain('SAME');
+  expect(detcdIn(folder, 'run', 'billing.ts', '--out', 'out').out).toContain('occurred twice');
+  expect(detcdIn(folder, 'replay', ...trace).out).toContain('identical to');
   expect(detcdIn(folder, 'fork', ...trace, '--at', '2s', '--rest', 'nothing').out).toContain('PASSED');
   expect(detcdIn(folder, 'shrink', ...trace, '--time', '5s').out).toMatch(/pause worker-\d/);
-  expect(detcdIn(folder, 'swarm', 'billing.ts', '--seeds', '2').out).toContain('came twice');
+  expect(detcdIn(folder, 'swarm', 'billing.ts', '--seeds', '2').out).toContain('occurred twice');
 });
 
 it.for(nodes)('$name gives the same run twice', (engine, { skip }) => {
@@ -65,15 +65,15 @@ it.for(nodes)('under $name no two machines fetch through one pool', (engine, { s
   expect(status, stdout).toBe(0);
 });
 
-it('who never yields is told with the line, also in a later thread than the first, and the next run works', () => {
+it('a program that never yields is reported with its line, also in a restarted worker, and the next run works', () => {
   for (let thread = 1; thread <= 2; thread++)
     expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
       /^a \(a\.js:2\) has not yielded/,
     );
-  expect(simulated({ 'a.js': 'console.log(1)' }).said).toEqual(['1']);
+  expect(simulated({ 'a.js': 'console.log(1)' }).lines).toEqual(['1']);
 });
 
-it('a leak is found, with the call that made it', async () => {
+it('nondeterminism is reported with the call that caused it', async () => {
   const folder = project({
     'a.js': `\nconsole.log(require('crypto').generateKeySync('aes', { length: 128 }).export())`,
   });
@@ -88,7 +88,7 @@ it('a leak is found, with the call that made it', async () => {
   );
 });
 
-it('nothing of a run stays in memory', () => {
+it('a finished run is not retained in memory', () => {
   // Each process holds a megabyte in every way that Node might keep. The thread has room for 100.
   const folder = project({
     'a.js': `const ballast = (globalThis.ballast = new Array(131072).fill(0.5)), use = () => ballast.length, http2 = require('http2');
@@ -118,7 +118,7 @@ it('nothing of a run stays in memory', () => {
 });
 
 it(
-  'a debugger stops in the program, whose source it gets, and the run stays the same',
+  'a debugger can pause in the program and read its source, without changing the run',
   { timeout: 60_000 },
   async () => {
     const folder = project({

@@ -25,24 +25,24 @@ function runClient(code: string, fields: Scenario = {}, request: Partial<RunRequ
 }
 
 it('serves v3 and v2 over HTTP, including watches and errors', () => {
-  const { said, violations } = runClient(
+  const { lines, violations } = runClient(
     `get('/v2/keys/x?wait=true').then((text) => console.log(JSON.parse(text).node.value));
     await post('kv/put', { key, value });
     for (const method of ['GET', 'DELETE']) console.log(JSON.parse(await get('/v2/keys/x', { method })).errorCode);
     await get('/v2/keys/x?value=new', { method: 'PUT' });`,
     { check: ({ services }) => (services['etcd'] as EtcdState).keys()['k'] === 'v' },
   );
-  expect([said, violations]).toEqual([['100', '100', 'new'], []]);
+  expect([lines, violations]).toEqual([['100', '100', 'new'], []]);
 });
 
 it('serves health, metrics, members, locks and snapshots', () => {
-  const { said, violations } = runClient(`
+  const { lines, violations } = runClient(`
     console.log(await get('/health'), /^etcd_server_has_leader .*/m.exec(await get('/metrics'))[0]);
     console.log(JSON.parse(await get('/v2/members')).members.length, JSON.parse(await get('/v2/stats/self', {}, 'n2')).name);
     const { ID: lease } = await post('lease/grant', { TTL: 2 });
     console.log(atob((await post('lock/lock', { name: key, lease })).key).slice(0, 2));
     console.log((await get('/v3/maintenance/snapshot', { method: 'POST', body: '{}' })).includes('"blob"'));`);
-  expect([said, violations]).toEqual([
+  expect([lines, violations]).toEqual([
     ['{"health":"true"} etcd_server_has_leader 1', '3 n2', 'k/', 'true'],
     [],
   ]);
@@ -79,7 +79,7 @@ it('a series of timeouts on an isolated member is no liveness violation', () => 
 });
 
 it('attributes calls to the user of their token', () => {
-  const { said, info } = runClient(`
+  const { lines, info } = runClient(`
     const root = { name: 'root', password: 'secret' };
     await post('auth/user/add', root);
     await post('auth/role/add', { name: 'root' });
@@ -88,7 +88,7 @@ it('attributes calls to the user of their token', () => {
     const { token } = await post('auth/authenticate', root);
     for (const headers of [{}, { authorization: 'wrong' }, { authorization: token }])
       console.log('header' in (await post('kv/put', { key, value }, 'etcd', headers)));`);
-  expect([said, info.verdict.violations]).toEqual([['false', 'false', 'true'], []]);
+  expect([lines, info.verdict.violations]).toEqual([['false', 'false', 'true'], []]);
   expect(info.verdict.checks).toContainEqual(
     expect.objectContaining({ id: 'auth/linearizability', status: 'passed' }),
   );

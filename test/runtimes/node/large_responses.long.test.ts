@@ -14,6 +14,6 @@ it('etcd sends large responses deterministically', () => {
   const run = () =>
     simulated(files, (node) => ({ machines: { etcd: etcd({ members: 1 }), a: node('a.mjs') } }));
   const first = run();
-  expect([first.said, first.violations]).toEqual([['800000 600000'], []]);
+  expect([first.lines, first.violations]).toEqual([['800000 600000'], []]);
   expect(run().info.digest).toEqual(first.info.digest);
 });

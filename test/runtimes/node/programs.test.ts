@@ -15,30 +15,30 @@ import { type Fields, scenarioOf, simulated } from './project.ts';
 
 it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
   const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-  const { said, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
+  const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
   expect(violations).toEqual([]);
-  expect(said).toEqual(
+  expect(lines).toEqual(
     execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
   );
   expect(exits).toMatchObject([{ code: 0 }]);
 });
 
-it('time and chance are the seed’s, in any folder, and no process sees what another has set', () => {
+it('time and randomness depend only on the seed, and processes do not share globals', () => {
   const files = {
     'a.js': `const crypto = require('crypto'), os = require('os');
       console.log(globalThis.seen, os.seen, Date(), performance.now(), process.hrtime(), Math.random(), crypto.randomUUID(), crypto.randomBytes(4),
         crypto.getRandomValues(new Uint32Array(1)), crypto.randomInt(1e9), __dirname, new Error('here'));
       globalThis.seen = os.seen = 'taken';`,
   };
-  const [one, other, again] = ['1', '2', '1'].map((seed) =>
+  const [one, other, repeated] = ['1', '2', '1'].map((seed) =>
     simulated(files, (program) => ({ machines: { a: program('a.js', { count: 2 }) } }), { seed }),
   );
-  expect(again?.info.digest).toBe(one?.info.digest);
-  expect(new Set([one, other].flatMap((run) => run?.said)).size).toBe(4);
-  expect(again?.said.join()).not.toContain('taken');
+  expect(repeated?.info.digest).toBe(one?.info.digest);
+  expect(new Set([one, other].flatMap((run) => run?.lines)).size).toBe(4);
+  expect(repeated?.lines.join()).not.toContain('taken');
 });
 
-/** Does one thing at 1 s, and another at 4 s. */
+/** A nemesis that calls `begin` at 1 s and `end` at 4 s. */
 const between = (begin: (nemesis: Nemesis) => unknown, end: typeof begin = () => undefined): Scenario => ({
   *nemesis(nemesis) {
     yield* nemesis.sleep(1000);
@@ -62,7 +62,7 @@ describe('faults', () => {
       simulated(
         { 'a.js': writer },
         between((nemesis) => nemesis.crash(1, mode)),
-      ).said,
+      ).lines,
     ).toEqual(['', left]);
   });
 
@@ -76,7 +76,7 @@ describe('faults', () => {
         console.log(fs.existsSync('/data/a') ? 'found' : (fs.writeFileSync('/data/a', 'never synced'), 'missing'));
         setInterval(() => {}, 1000);`,
     };
-    const { said } = simulated(files, {
+    const { lines } = simulated(files, {
       *nemesis(nemesis) {
         yield* nemesis.sleep(500);
         end(nemesis);
@@ -86,10 +86,10 @@ describe('faults', () => {
         nemesis.crash(1, 'drop');
       },
     });
-    expect(said).toEqual(['missing', 'found', last]);
+    expect(lines).toEqual(['missing', 'found', last]);
   });
 
-  it('a full disk refuses', () => {
+  it('a write to a full disk fails with ENOSPC', () => {
     const files = {
       'a.js': `setTimeout(() => require('fs').writeFile('/data/a', 'x', (error) => console.log(error.code)), 2000)`,
     };
@@ -97,11 +97,11 @@ describe('faults', () => {
       simulated(
         files,
         between((nemesis) => nemesis.fillDisk(1)),
-      ).said,
+      ).lines,
     ).toEqual(['ENOSPC']);
   });
 
-  it('a pause holds timers, and a step moves only the time of day', () => {
+  it('a pause delays timers, and a clock step moves only the wall clock', () => {
     const files = {
       'a.js': `const at = Date.now(); setTimeout(() => console.log(Math.round((Date.now() - at) / 1e3), Math.round(process.uptime())), 2000)`,
     };
@@ -112,27 +112,27 @@ describe('faults', () => {
           (nemesis) => nemesis.pause(1),
           (nemesis) => nemesis.resume(1),
         ),
-      ).said,
+      ).lines,
     ).toEqual(['4 4']);
     expect(
       simulated(
         files,
         between((nemesis) => nemesis.clockStep(1, 60_000)),
-      ).said,
+      ).lines,
     ).toEqual(['62 2']);
   });
 
-  const talk = {
+  const echoFiles = {
     'server.js': `require('tls').createServer({ key: 'any' }, (socket) => socket.pipe(socket)).listen(7)`,
-    'client.js': `const socket = require('tls').connect(7, 'server'); let heard = '';
+    'client.js': `const socket = require('tls').connect(7, 'server'); let received = '';
       for (let i = 0; i < 10; i++) setTimeout(() => socket.writable && socket.write(String(i)), 300 * i);
-      socket.on('data', (text) => (heard += text).length === 10 && socket.end()).on('error', ({ code }) => console.log(code));
-      socket.on('close', () => console.log(heard));`,
+      socket.on('data', (text) => (received += text).length === 10 && socket.end()).on('error', ({ code }) => console.log(code));
+      socket.on('close', () => console.log(received));`,
   };
 
-  it('a connection outlasts a cut with its bytes in order, and ends with its machine', () => {
+  it('a connection survives a partition with its bytes in order, and is reset by a crash', () => {
     const { logs } = simulated(
-      talk,
+      echoFiles,
       between(
         (nemesis) => nemesis.isolate(2),
         (nemesis) => nemesis.heal(),
@@ -141,15 +141,15 @@ describe('faults', () => {
     expect(logs.map(({ text, atMs }) => [text, atMs > 4000])).toEqual([['0123456789', true]]);
     expect(
       simulated(
-        talk,
+        echoFiles,
         between((nemesis) => nemesis.crash(1, 'drop')),
-      ).said,
+      ).lines,
     ).toEqual(['ECONNRESET', '0123']);
   });
 
-  it('kill closes connections at once, and no power loss does', () => {
+  it('kill closes connections at once, but a power loss does not', () => {
     const outcome = (fault: (nemesis: Nemesis) => unknown) =>
-      simulated(talk, between(fault)).logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)]);
+      simulated(echoFiles, between(fault)).logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)]);
     expect(outcome((nemesis) => nemesis.kill('server'))).toEqual([['0123', 1]]);
     expect(outcome((nemesis) => nemesis.crash('server', 'keep'))).toEqual([
       ['ECONNRESET', 3],
@@ -159,7 +159,7 @@ describe('faults', () => {
 
   it('held segments arrive when they are let through, in stream order', () => {
     const files = {
-      ...talk,
+      ...echoFiles,
       'server.js': `require('net').createServer((socket) => socket.on('data', (text) => console.log(String(text)))).listen(7)`,
     };
     const { logs } = simulated(
@@ -179,20 +179,20 @@ describe('faults', () => {
       'server.js': `require('http').createServer((request, response) => request.url === '/fast' && response.end()).listen(80)`,
       'client.js': `process.stdout.write('unfinished'); for (const path of ['fast', 'slow']) require('http').get('http://server/' + path, (response) => response.resume())`,
     };
-    const { said, info } = simulated(files, {
+    const { lines, info } = simulated(files, {
       ...between((nemesis) => nemesis.kill('client')),
       recoveryMs: 0,
     });
-    expect([said, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
+    expect([lines, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
   });
 
-  it('SIGTERM is heard, and a timer that outlasts it is named', () => {
+  it('SIGTERM reaches its handler, and a timer that keeps the process alive is reported', () => {
     const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
-    const { said, violations } = simulated(
+    const { lines, violations } = simulated(
       files,
       between((nemesis) => nemesis.stop(1)),
     );
-    expect([said[0], violations]).toEqual([
+    expect([lines[0], violations]).toEqual([
       'bye',
       [
         expect.objectContaining({
@@ -211,10 +211,10 @@ it('Redis speaks its protocol', () => {
   const files = {
     'a.js': `require('net').connect(6379, 'redis').end(${JSON.stringify(`${commands.join('\n')}\n`)}).on('data', (text) => console.log(String(text)))`,
   };
-  const { said, violations } = simulated(files, (program) => ({
+  const { lines, violations } = simulated(files, (program) => ({
     machines: { redis: redis(), a: program('a.js') },
   }));
-  expect(said.join('').replace(/ .*/g, '').replaceAll('\r\n', ' ')).toBe(
+  expect(lines.join('').replace(/ .*/g, '').replaceAll('\r\n', ' ')).toBe(
     '+OK :2 $-1 -WRONGTYPE +OK +QUEUED +QUEUED *2 :1 *2 $1 f $1 v :50 -ERR ',
   );
   expect(violations).toMatchObject([
@@ -222,7 +222,7 @@ it('Redis speaks its protocol', () => {
   ]);
 });
 
-it('logs are lines with objects, or of JSON; a finding shows those that it is about', () => {
+it('logs() parses logged objects and JSON lines, and a violation lists the lines involved', () => {
   const files = {
     'a.js': `console.log('paid', { id: 1 }); console.log('paid-back', { id: 1 }); console.log('paid', { id: 2 }); console.log('{"msg":"paid","id":1}')`,
   };
@@ -238,19 +238,19 @@ it('logs are lines with objects, or of JSON; a finding shows those that it is ab
   ]);
 });
 
-it('a module is there once, however it is imported', () => {
+it('a module is instantiated once, however it is imported', () => {
   const files = {
     'a.ts': `import add from './count.js'; add(); const name = 'late'; await import(\`./\${name}.js\`); console.log('import.meta import(x)');`,
     'count.ts': 'export let count = 0; export default () => count++;',
     'late.ts': `import add, { count } from './count.js'; add(); console.log(count);`,
   };
-  expect(simulated(files, (program) => ({ machines: { a: program('a.ts') } })).said).toEqual([
+  expect(simulated(files, (program) => ({ machines: { a: program('a.ts') } })).lines).toEqual([
     '2',
     'import.meta import(x)',
   ]);
 });
 
-it.each([() => Promise.resolve(false), () => 0, () => [[false]]])('%s is no pass', (check) => {
+it.each([() => Promise.resolve(false), () => 0, () => [[false]]])('the check %s does not pass', (check) => {
   expect(simulated({ 'a.js': '' }, { check: check as never }).violations).toHaveLength(1);
 });
 
@@ -258,9 +258,9 @@ it.each([
   ['process/fully-simulated', `require('net').connect(1, 'nowhere').on('error', () => {})`],
   ['scenario/check', `console.log('paid', { id: 1 })`],
   ['process/no-failure', 'null.x'],
-])('"%s" breaks alone, whenever its mistake is made', (name, mistake) => {
+])('only "%s" is violated, whenever its bug occurs', (name, bug) => {
   const property = fc.property(fc.nat(29_000), fc.nat(), (atMs, seed) => {
-    const files = { 'a.js': `console.log('paid', { id: 1 }); setTimeout(() => ${mistake}, ${atMs})` };
+    const files = { 'a.js': `console.log('paid', { id: 1 }); setTimeout(() => ${bug}, ${atMs})` };
     const { info } = simulated(
       files,
       (program) => ({
@@ -295,11 +295,11 @@ it('node() passes env, args and durable files, and honours restart, mayFail and 
     mayFail: true,
     absent: ['nowhere'],
   } as const;
-  const { said, exits, violations } = simulated(files, (program) => ({
+  const { lines, exits, violations } = simulated(files, (program) => ({
     machines: { a: program('a.js', options) },
     ...between((nemesis) => nemesis.crash(1, 'drop')),
   }));
-  expect([said.slice(0, 2), exits, violations]).toMatchObject([['x y z', 'x y z'], [{ code: 1 }], []]);
+  expect([lines.slice(0, 2), exits, violations]).toMatchObject([['x y z', 'x y z'], [{ code: 1 }], []]);
 });
 
 it('node() looks beside the calling file, and then in the working directory', () => {
@@ -402,7 +402,7 @@ describe('errors are reported', () => {
       {},
       /a\.ts can't be bundled: .*imports "absent", which is not installed/,
     ],
-    [{}, (program) => ({ machines: { a: program('b.js') } }), /there is no .*b\.js/],
+    [{}, (program) => ({ machines: { a: program('b.js') } }), /file not found: .*b\.js/],
     [
       { 'a.js': '' },
       (program) => ({ machines: { a: program('a.js', { env: { PORT: 80 as never } }) } }),
@@ -410,7 +410,7 @@ describe('errors are reported', () => {
     ],
     [{ 'a.js': '' }, (program) => ({ machines: { a: program('a.js', { cuont: 2 } as never) } }), /`cuont`/],
     [{ 'a.js': '' }, between((nemesis) => nemesis.machine('absent')), /machine.*absent/],
-  ])('before there is a verdict: %j', (files, fields, message) => {
+  ])('as a usage error: %j', (files, fields, message) => {
     expect(() => simulated(files, fields)).toThrow(message);
   });
 });

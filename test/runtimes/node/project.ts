@@ -10,7 +10,7 @@ import { node } from '../../../sim/runtimes/node/node.ts';
 import { installIn } from '../../search/swarm/my_scenario.ts';
 import { root } from '../../tidy/sources.ts';
 
-/** A person's folder with these files, for one test. */
+/** Creates a temporary user project with these files. It is removed after the test. */
 export function project(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-programs-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -36,7 +36,7 @@ export function scenarioOf(files: Readonly<Record<string, string>>, fields: Fiel
   return completeScenario({ machines, nemesis: { faults: [] }, ...given }, join(folder, 'test.ts'));
 }
 
-/** Runs `scenarioOf`. `said` has the text of each logged line. */
+/** Runs `scenarioOf`. `lines` has the text of each logged line. */
 export function simulated(
   files: Readonly<Record<string, string>>,
   fields: Fields = {},
@@ -53,7 +53,7 @@ export function simulated(
     ...seen,
     info,
     trace,
-    said: seen.logs.map(({ text }) => text),
+    lines: seen.logs.map(({ text }) => text),
     violations: info.verdict.violations,
   };
 }

@@ -6,19 +6,19 @@ import { explore, type ExploreOptions, type World, Worlds } from '../../../sim/s
 import { RandomStream } from '../../../sim/world/random.ts';
 
 const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };
-const small: ExploreOptions = { members: 3, depth: 6, bounds, statesMax: 50_000, goOn: () => true };
+const small: ExploreOptions = { members: 3, depth: 6, bounds, statesMax: 50_000, shouldContinue: () => true };
 const many = { timeouts: 9, proposals: 9, crashes: 9, duplicates: 9 };
 const worlds = new Worlds(3, many, noBugs, true);
 
-/** Follows the actions with these words. */
-function follow(start: World, ...words: readonly string[]): World {
-  return followIn(worlds, start, words);
+/** Applies the actions that have these descriptions, in order. */
+function follow(start: World, ...descriptions: readonly string[]): World {
+  return followIn(worlds, start, descriptions);
 }
 
-function followIn(all: Worlds, start: World, words: readonly string[]): World {
-  return words.reduce((world, wanted) => {
+function followIn(all: Worlds, start: World, descriptions: readonly string[]): World {
+  return descriptions.reduce((world, wanted) => {
     const action = all.actionsIn(world).find(({ text }) => text === wanted);
-    if (action === undefined) throw new Error(`nothing like "${wanted}" can happen`);
+    if (action === undefined) throw new Error(`the action "${wanted}" is not enabled`);
     const next = all.after(world, action);
     if (typeof next === 'string') throw new Error(next);
     return next;
@@ -36,7 +36,7 @@ const election = (one: number, two: number): string[] => [
   `MsgVoteResp of term 2 from n${two} arrives at n${one}`,
 ];
 
-describe('the small world', () => {
+describe('the bounded model', () => {
   it('elects a leader, replicates and commits', () => {
     const led = follow(start, ...election(1, 2));
     expect(led.members[0]?.node.raw.role).toBe('leader');
@@ -51,12 +51,12 @@ describe('the small world', () => {
     expect(led.past.committed).toEqual([]);
   });
 
-  it('keeps promises back until the disk has what they promise, and a crash loses what it had not', () => {
-    const asked = follow(start, ...election(1, 2).slice(0, 3));
-    expect(asked.network.map(({ arrival }) => arrival.at)).toEqual([2]);
-    const synced = follow(asked, 'the disk of n2 has what was written');
+  it('sends a vote only after it is synced, and loses an unsynced vote in a crash', () => {
+    const requested = follow(start, ...election(1, 2).slice(0, 3));
+    expect(requested.network.map(({ arrival }) => arrival.at)).toEqual([2]);
+    const synced = follow(requested, 'the disk of n2 has what was written');
     expect(synced.network.map(({ arrival }) => arrival.at)).toEqual([2, 0]);
-    expect(follow(asked, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(0);
+    expect(follow(requested, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(0);
     expect(follow(synced, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(1);
   });
 
@@ -82,7 +82,7 @@ describe('the small world', () => {
     ]);
   });
 
-  it('is at any time what the core makes of the same actions, one after the other', () => {
+  it('always matches the raft core applying the same actions in sequence', () => {
     const random = new RandomStream('explore');
     for (let path = 0; path < 8; path++) {
       const voters = [1, 2, 3] as NodeId[];
@@ -101,12 +101,12 @@ describe('the small world', () => {
   });
 });
 
-describe('a digest of a world', () => {
-  it('is the same for members with other numbers, and only then', () => {
+describe("a state's digest", () => {
+  it('is equal for permuted member ids only with symmetry reduction', () => {
     const elected = (symmetry: boolean) => {
       const of = new Worlds(3, many, noBugs, symmetry);
       const elections = [election(1, 2), election(3, 1), election(2, 3)];
-      return new Set(elections.map((words) => String(of.digestOf(followIn(of, of.first, words)))));
+      return new Set(elections.map((descriptions) => String(of.digestOf(followIn(of, of.first, descriptions)))));
     };
     expect(elected(true).size).toBe(1);
     expect(elected(false).size).toBe(3);
@@ -115,15 +115,15 @@ describe('a digest of a world', () => {
   });
 });
 
-describe('following everything', () => {
-  it('finds nothing wrong, and says how far it looked', () => {
+describe('exhaustive search', () => {
+  it('finds no violation, and reports how much it explored', () => {
     const found = explore(small);
     expect(found.violation).toBe(null);
     expect(found).toMatchObject({ depth: 6, states: 446, transitions: 1098, duplicates: 653, frontier: 248 });
     expect(explore(small)).toEqual(found);
   });
 
-  it('counts fewer states with symmetry, and comes to the same', () => {
+  it('visits fewer states with symmetry reduction, with the same result', () => {
     const all = explore({ ...small, symmetry: false });
     const folded = explore(small);
     expect(all.violation).toBe(null);
@@ -131,26 +131,26 @@ describe('following everything', () => {
     expect(all.states).toBeLessThanOrEqual(6 * folded.states);
   });
 
-  it('comes to an end when nothing more can happen', () => {
+  it('terminates when no action is enabled', () => {
     const bound = { timeouts: 1, proposals: 0, crashes: 0, duplicates: 0 };
     const found = explore({ ...small, members: 2, depth: 100, bounds: bound });
     expect(found).toMatchObject({ frontier: 0, violation: null });
     expect(found.depth).toBeLessThan(40);
   });
 
-  it('stops at its bounds', () => {
+  it('stops at its limits', () => {
     expect(explore({ ...small, statesMax: 100 }).states).toBeLessThan(130);
-    expect(explore({ ...small, goOn: () => false })).toMatchObject({ states: 1, depth: 0, frontier: 1 });
+    expect(explore({ ...small, shouldContinue: () => false })).toMatchObject({ states: 1, depth: 0, frontier: 1 });
   });
 
-  it('finds the planted bug by the shortest way: two leaders of one term, because a vote was not synced', () => {
+  it('finds a shortest path to the injected bug: two leaders in one term, because a vote was not synced', () => {
     const bugs = new Set<BugId>(['respond-before-fsync']);
     const { violation, depth } = explore({ ...small, depth: 10, bugs });
-    expect(violation?.sentence).toMatch(/^election safety: n\d and n\d lead in term 2$/);
+    expect(violation?.message).toMatch(/^election safety: n\d and n\d lead in term 2$/);
     expect(violation?.path).toHaveLength(7);
     expect(depth).toBe(6);
     expect(violation?.path.filter((each) => each.includes('loses power'))).toHaveLength(1);
-    // Without a crash nobody notices.
+    // Without a crash the bug has no effect.
     expect(explore({ ...small, bugs, bounds: { ...bounds, crashes: 0 } }).violation).toBe(null);
   });
 });

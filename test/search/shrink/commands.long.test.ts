@@ -28,38 +28,38 @@ function read(path: string) {
 }
 
 describe('detcd shrink', () => {
-  it('makes a trace smaller, says what is left, and writes a file that replays', () => {
-    const red = join(folder, 'failing.detcd');
+  it('shrinks a trace, lists what remains, and writes a file that replays', () => {
+    const failingTrace = join(folder, 'failing.detcd');
     const out = join(folder, 'small');
-    const shrunk = detcdHere('shrink', red, '--time', '6s', '--out', out);
+    const shrunk = detcdHere('shrink', failingTrace, '--time', '6s', '--out', out);
     expect(shrunk).toMatchObject({ code: 0, err: '' });
-    expect(shrunk.out).toMatch(/before {2}13 interventions, 3 members, 2 clients, 3 s/);
+    expect(shrunk.out).toMatch(/before {2}13 faults, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
-    expect(shrunk.out).toMatch(/(Nothing more|time was up)/);
-    expect(shrunk.out).toContain(`again   npx detcd replay ${join(out, 'trace.detcd')}`);
+    expect(shrunk.out).toMatch(/(Nothing more|time ran out)/);
+    expect(shrunk.out).toContain(`reproduce   npx detcd replay ${join(out, 'trace.detcd')}`);
     const { info } = read(join(out, 'trace.detcd'));
-    expect(info.faultSchedule.length).toBeLessThan(read(red).info.faultSchedule.length);
-    const again = detcdHere('replay', join(out, 'trace.detcd'));
-    expect(again.code).toBe(1);
-    expect(again.out).toContain('SAME');
+    expect(info.faultSchedule.length).toBeLessThan(read(failingTrace).info.faultSchedule.length);
+    const replayed = detcdHere('replay', join(out, 'trace.detcd'));
+    expect(replayed.code).toBe(1);
+    expect(replayed.out).toContain('identical to');
   });
 
   it('takes a scenario and a seed, and prints JSON', () => {
     const args = ['shrink', 'recorded-majority-crash', '--seed', '14', '--duration', '14s', ...bug];
     const { code, out } = detcdHere(...args, '--time', '1s', '--no-out', '--json');
     expect(code).toBe(0);
-    const told = JSON.parse(out) as {
+    const report = JSON.parse(out) as {
       before: object;
       left: string[];
       violation: { id: string };
       files: null;
     };
-    expect(told.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faultSchedule: 37 });
-    expect(told.violation.id).toBe('history/linearizability');
-    expect(told.files).toBe(null);
+    expect(report.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faults: 37 });
+    expect(report.violation.id).toBe('history/linearizability');
+    expect(report.files).toBe(null);
   });
 
-  it('finds the same in one thread and in three', { timeout: 1_200_000 }, () => {
+  it('gives the same result with one thread and with three', { timeout: 1_200_000 }, () => {
     const shrunk = (jobs: string) => {
       const args = ['shrink', join(folder, 'failing.detcd'), '--time', '20m'];
       const { code, out } = detcdHere(...args, '--no-out', '--json', '--jobs', jobs);
@@ -71,7 +71,7 @@ describe('detcd shrink', () => {
     expect([three.tried, three.accepted]).toEqual([one.tried, one.accepted]);
   });
 
-  it('has nothing to do for a run that passes', () => {
+  it('rejects a run that passes', () => {
     const { code, err } = detcdHere(
       'shrink',
       'split-vote',
@@ -82,15 +82,15 @@ describe('detcd shrink', () => {
       '--duration',
       '1s',
     );
-    expect(err).toBe('detcd shrink: the run passes: there is no violation to keep.\n');
+    expect(err).toBe('detcd shrink: the run passes: there is no violation to shrink.\n');
     expect(code).toBe(1);
   });
 });
 
 describe('detcd fork', () => {
-  const crash = ['--intervene', '{"kind":"crash","member":2,"mode":"drop"}'];
+  const crash = ['--inject', '{"kind":"crash","member":2,"mode":"drop"}'];
 
-  it('goes on otherwise from a time, and writes a file that replays', () => {
+  it('injects faults from the given time on, and writes a file that replays', () => {
     const args = [
       'fork',
       'rolling-restart',
@@ -101,7 +101,7 @@ describe('detcd fork', () => {
       '--out',
       join(folder, 'fork'),
     ];
-    const { out } = detcdHere(...args, '--intervene', '{"kind":"note","text":"later","atMs":2000.5}');
+    const { out } = detcdHere(...args, '--inject', '{"kind":"note","text":"later","atMs":2000.5}');
     expect(out).toMatch(/fork {8}fork-1\.5s, at 1\.500 s of the run with digest [0-9a-f]{16}/);
     expect(out).toContain('1.500000 s world: crash n2, unsynced writes are lost');
     const { info } = read(join(folder, 'fork', 'trace.detcd'));
@@ -112,10 +112,10 @@ describe('detcd fork', () => {
       mode: 'drop',
     });
     expect(info.faultSchedule).toContainEqual({ atNs: 2_000_500_000, kind: 'note', text: 'later' });
-    expect(detcdHere('replay', join(folder, 'fork', 'trace.detcd')).out).toContain('SAME');
+    expect(detcdHere('replay', join(folder, 'fork', 'trace.detcd')).out).toContain('identical to');
   });
 
-  it('is the run itself without a change', () => {
+  it('reproduces the original run if no fault is added', () => {
     const args = ['fork', 'rolling-restart', ...small, '--at', '1s', '--no-out'];
     for (const rest of ['recorded', 'nemesis']) {
       expect(detcdHere(...args, '--rest', rest).out).toContain('nowhere: it is the same run');
@@ -124,8 +124,8 @@ describe('detcd fork', () => {
   });
 });
 
-describe('a list that was written by hand', () => {
-  it('is refused in a sentence if it names a member that is not there', () => {
+describe('a hand-written fault schedule', () => {
+  it('is rejected if it names a member that does not exist', () => {
     const { info, trace } = read(join(folder, 'failing.detcd'));
     const faultSchedule = [{ atNs: 5, kind: 'pause', member: 9 } as const, ...info.faultSchedule];
     const path = join(folder, 'written.detcd');
@@ -142,12 +142,12 @@ it.each([
   [['shrink'], "missing required argument 'RUN'"],
   [['shrink', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
   [['shrink', 'nonsense'], 'there is no scenario "nonsense"'],
-  [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which says itself which run it is'],
+  [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which already fixes'],
   [['shrink', 'split-vote', '--time', 'soon'], '--time: expected a time'],
-  [['shrink', 'split-vote', '--import', 'x'], '--import: only with a trace that was recorded on directories'],
+  [['shrink', 'split-vote', '--import', 'x'], '--import applies only to a trace that `detcd import` recorded'],
   [['fork', 'split-vote'], "required option '--at <T>' not specified"],
   [['fork', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
-  [['fork', 'split-vote', '--at', '99h'], 'expected a time until the load ends at'],
+  [['fork', 'split-vote', '--at', '99h'], 'expected a time no later than the end of the fault phase at'],
   [
     ['fork', 'split-vote', '--at', '1s', '--rest', 'all'],
     "'--rest <WHAT>' argument 'all' is invalid. Allowed choices are recorded, nothing, nemesis",
@@ -156,10 +156,10 @@ it.each([
     ['fork', 'split-vote', '--at', '1s', '--name', 'a/b'],
     "--name: expected letters, digits, '-', '_' and '.'",
   ],
-  [['fork', 'split-vote', '--at', '1s', '--intervene', '{'], '--intervene: expected JSON such as'],
-  [['fork', 'split-vote', '--at', '1s', '--intervene', '[]'], '--intervene: expected JSON such as'],
+  [['fork', 'split-vote', '--at', '1s', '--inject', '{'], '--inject: expected JSON such as'],
+  [['fork', 'split-vote', '--at', '1s', '--inject', '[]'], '--inject: expected JSON such as'],
   [
-    ['fork', 'split-vote', '--at', '1s', '--intervene', '{"kind":"zap"}'],
+    ['fork', 'split-vote', '--at', '1s', '--inject', '{"kind":"zap"}'],
     'has this fault. The kinds are crash,',
   ],
   [
@@ -168,49 +168,49 @@ it.each([
       'split-vote',
       '--at',
       '1s',
-      '--intervene',
+      '--inject',
       '{"kind":"failpoint","member":1,"site":"raftBeforSave","skip":0}',
     ],
     'there is no failpoint "raftBeforSave". Did you mean raftBeforeSave?',
   ],
   [
-    ['fork', 'split-vote', '--duration', '2s', '--at', '1s', '--intervene', '{"kind":"heal","atMs":3}'],
-    'a fork at 1 s changes nothing before its own time',
+    ['fork', 'split-vote', '--duration', '2s', '--at', '1s', '--inject', '{"kind":"heal","atMs":3}'],
+    'a fork at 1 s cannot add a fault before its own time',
   ],
   [['explore', 'split-vote'], 'too many arguments'],
   [['explore', '--members', '9'], '--members: expected a whole number from 1 to 4, got "9"'],
-  [['explore', '--bug', 'gremlin'], 'there is no planted bug "gremlin"'],
-  [['explore', '--runs', '3'], '--runs: only with --guided SCENARIO'],
+  [['explore', '--bug', 'gremlin'], 'there is no injectable bug "gremlin"'],
+  [['explore', '--runs', '3'], '--runs applies only with --guided SCENARIO'],
   [['explore', '--guided', 'split-vote', '--depth', '3'], "cannot be used with option '--depth <N>'"],
-])('answers %j with a sentence and exit code 2', (args, sentence) => {
+])('rejects %j with a message and exit code 2', (args, message) => {
   const { code, out, err } = detcdHere(...args);
-  expect(err).toContain(sentence);
+  expect(err).toContain(message);
   expect(err).not.toMatch(/\n\s+at /);
   expect({ code, out }).toEqual({ code: 2, out: '' });
 });
 
 describe('detcd explore', () => {
-  it('tells how far it looked', () => {
+  it('reports how much it explored', () => {
     const { code, out } = detcdHere('explore', '--depth', '4');
     expect(code).toBe(0);
-    expect(out).toContain('HOLDS  on every path of 4 actions');
-    expect(out).toMatch(/states {6}\d+ different ones/);
+    expect(out).toContain('PASSED  no violation on any path of 4 actions');
+    expect(out).toMatch(/states {6}\d+ distinct/);
   });
 
-  it('tells the shortest way to a violation', () => {
+  it('prints a shortest path to a violation', () => {
     const { code, out } = detcdHere('explore', '--bug', 'respond-before-fsync', '--proposals', '0');
     expect(code).toBe(1);
-    expect(out).toMatch(/VIOLATED {2}election safety: n\d and n\d lead in term 2\n {4}1 {2}n\d campaigns\n/);
+    expect(out).toMatch(/ {4}1 {2}n\d campaigns\n[^]*FAILED {2}election safety: n\d and n\d lead in term 2\n/);
   });
 
-  it('says which planted bugs it can not show', () => {
+  it('lists the injected bugs that it cannot reach', () => {
     const explored = (name: string): string =>
       detcdHere('explore', '--depth', '4', '--bug', `${name},respond-before-fsync`).out;
-    expect(explored('local-reads')).toContain('not met     local-reads: ');
-    expect(explored('commit-earlier-term')).not.toContain('not met');
+    expect(explored('local-reads')).toContain('not reached local-reads: ');
+    expect(explored('commit-earlier-term')).not.toContain('not reached');
   });
 
-  it('compares runs that were led with runs of new seeds', () => {
+  it('compares guided runs with runs of new seeds', () => {
     const args = ['explore', '--guided', 'crash-storm', '--runs', '3', ...small];
     const { code, out } = detcdHere(...args, '--json');
     expect(code).toBe(0);

@@ -3,7 +3,7 @@ import { mixedRegisters, registers } from '../../../scenarios/workloads/register
 import { runScenario } from '../../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { rangesOf } from '../../../sim/search/candidates.ts';
-import { loadCalls } from '../../../sim/search/shrunk_words.ts';
+import { loadCalls } from '../../../sim/search/shrunk_steps.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import type { ClientLoad } from '../../../sim/trace/run_info.ts';
 
@@ -28,32 +28,32 @@ const of = (client: number) => whole[client - 1] ?? [];
 const numbered = (client: number, numbers: readonly number[]) =>
   rangesOf(numbers.map((number) => ({ number, atNs: of(client)[number - 1]?.atNs ?? 0 })));
 
-describe('a client of which only some operations are left', () => {
-  it('does these, the same and at the same times, and the other client everything', () => {
+describe('a client with a partial workload', () => {
+  it('performs the kept operations unchanged and at their original times, without affecting other clients', () => {
     expect(of(1).length).toBeGreaterThan(20);
     const kept = [2, 3, 7, 15, 16];
     const load = [{ client: 1, operations: numbered(1, kept) }];
     expect(load[0]?.operations).toHaveLength(3);
     const left = callsOf(load, 1);
-    // A swap expects what its client saw last, and may have seen something else; what it writes and where is drawn.
-    const drawn = (calls: typeof left) => calls.map(({ words }) => words.replace(/, if it is .*/, ''));
+    // A swap's expected value depends on earlier reads, so compare only the randomly drawn key and value.
+    const drawn = (calls: typeof left) => calls.map(({ description }) => description.replace(/, if it is .*/, ''));
     expect(drawn(left)).toEqual(drawn(of(1).filter((_, i) => kept.includes(i + 1))));
-    // The first of a range begins at its time; those after it when they come to it.
+    // Only the first operation of each range is pinned to its original time.
     expect(left[0]?.atNs).toBe(of(1)[1]?.atNs);
     expect(left[2]?.atNs).toBe(of(1)[6]?.atNs);
     expect(drawn(callsOf(load, 2))).toEqual(drawn(of(2)));
   });
 
-  it('ends after the last', () => {
+  it('stops after the last kept operation', () => {
     const left = callsOf([{ client: 2, operations: numbered(2, [1, 2, 3]) }], 2);
     expect(left).toEqual(of(2).slice(0, 3));
   });
 
-  it('does nothing if none is left', () => {
+  it('does nothing if no operation is kept', () => {
     expect(callsOf([{ client: 1, operations: [] }], 1)).toEqual([]);
   });
 
-  it('is in the file, and replays from there', () => {
+  it('is recorded in the trace, and replays from it', () => {
     const load = [{ client: 1, operations: [] }];
     const { info } = decodeRunFile(encodeRunFile(runScenario({ scenario: calm, seed: '4', load })));
     expect(info.options.load).toEqual(load);
@@ -62,7 +62,7 @@ describe('a client of which only some operations are left', () => {
     expect(runScenario({ scenario: calm, seed: '4' }).info.digest).not.toBe(info.digest);
   });
 
-  it('sleeps in earnest when its script waits for something without asking', () => {
+  it('stops skipping sleeps if its script never performs an operation', () => {
     const waiting: EtcdScenario = {
       ...calm,
       *workload(client) {

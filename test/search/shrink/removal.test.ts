@@ -4,7 +4,7 @@ import { bisect, type KeepFirst, removeChunks, removePairs } from '../../../sim/
 
 const sortedSet = fc.uniqueArray(fc.nat(60)).map((items) => items.sort((a, b) => a - b));
 
-/** The first rest of which something is kept. */
+/** Builds a `KeepFirst` that accepts the first candidate for which `keep` returns a list. */
 function firstOf<Item>(keep: (rest: readonly Item[]) => readonly Item[] | null): KeepFirst<Item> {
   return (rests) => {
     let position = 0;
@@ -45,7 +45,7 @@ describe('removing chunks', () => {
     expect(tries).toBeLessThan(40);
   });
 
-  it('goes on with what is left then, which may be less than was asked for', () => {
+  it('continues from the accepted list, which may be shorter than the candidate', () => {
     const left = removeChunks(
       [1, 2, 3, 4, 5, 6, 7, 8],
       firstOf((rest) => (rest.includes(3) ? rest.filter((item) => item % 2 === 1) : null)),
@@ -53,13 +53,13 @@ describe('removing chunks', () => {
     expect(left).toEqual([3]);
   });
 
-  it('leaves a list of which no item can go as it is', () => {
+  it('returns the list unchanged if no item can be removed', () => {
     expect(removeChunks([1, 2, 3], () => null)).toEqual([1, 2, 3]);
     expect(removeChunks([], () => null)).toEqual([]);
   });
 });
 
-it('removes two at once that can not go alone', () => {
+it('removes a pair whose items cannot be removed singly', () => {
   const balanced = firstOf((list: readonly string[]) =>
     list.includes('keep') && list.includes('crash') === list.includes('restart') ? list : null,
   );
@@ -67,7 +67,7 @@ it('removes two at once that can not go alone', () => {
   expect(removePairs(['crash', 'keep', 'restart'], balanced)).toEqual(['keep']);
 });
 
-it('bisects to the smallest that holds', () => {
+it('bisect finds the smallest value that holds', () => {
   fc.assert(
     fc.property(fc.nat(1000), fc.nat(1000), (a, b) => {
       const [least, high] = [Math.min(a, b), Math.max(a, b)];

@@ -1,33 +1,33 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
 import { type ScheduledFault, type FaultAction } from '../../../sim/faults/schedule.ts';
-import { shrink, ShrinkError, type Shrunk } from '../../../sim/search/shrink.ts';
-import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
+import { shrink, ShrinkError, type ShrinkResult } from '../../../sim/search/shrink.ts';
+import { describeShrunkRun, loadCalls } from '../../../sim/search/shrunk_steps.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { defaultLinks } from '../../../sim/world/network.ts';
-import { red, tiny } from './tiny.ts';
+import { alwaysFailing, tiny } from './tiny.ts';
 import { violationKey } from '../../../sim/trace/violation.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 
 const failing: RunRequest = { scenario: tiny, seed: '3', bugs: ['respond-before-fsync'] };
-const always = { goOn: () => true };
+const always = { shouldContinue: () => true };
 
-function replayed({ file }: Shrunk) {
+function replayed({ file }: ShrinkResult) {
   const { info } = decodeRunFile(encodeRunFile(file));
   const { members, clients, durationMs, load } = info.options;
   const { faultSchedule } = info;
   return runScenario({ ...failing, members, clients, durationMs, faultSchedule, load: load ?? [] });
 }
 
-/** One of every kind: none of them has to do with the planted bug. */
+/** One fault of every kind. None of them is related to the violation. */
 const everyKind: readonly FaultAction[] = [
   { kind: 'note', text: 'all sorts of things' },
   { kind: 'goal', goal: 'a goal' },
   { kind: 'pause', member: 2 },
   { kind: 'resume', member: 2 },
-  { kind: 'cut', from: [1], to: [2, 3] },
+  { kind: 'partition', from: [1], to: [2, 3] },
   { kind: 'hold', from: [2], to: [1] },
-  { kind: 'mend', from: [2], to: [1] },
+  { kind: 'release', from: [2], to: [1] },
   { kind: 'heal' },
   { kind: 'links', ...defaultLinks, duplicatePer10k: 100 },
   { kind: 'disk', member: 3, syncMinNs: 1000, syncMeanNs: 5000, lyingSync: false },
@@ -47,7 +47,7 @@ const everyKind: readonly FaultAction[] = [
   { kind: 'admin', via: 1, request: 'moveLeader', member: 2 },
   { kind: 'hold', from: [1], to: [2, 3], only: ['MsgApp', 'MsgVote'] },
   { kind: 'letThrough', from: [1], to: [2], how: 'reversed', only: ['MsgApp', 'MsgVote'] },
-  { kind: 'cut', from: [3], to: [1], only: ['MsgHeartbeatResp'] },
+  { kind: 'partition', from: [3], to: [1], only: ['MsgHeartbeatResp'] },
   { kind: 'repeat', from: [1, 2], to: [3], type: 'MsgApp', last: 3 },
   {
     kind: 'link',
@@ -69,7 +69,7 @@ const everyKind: readonly FaultAction[] = [
   { kind: 'disarm', member: 3 },
 ];
 
-// Many runs each: on a machine that is busy with something else they take their time.
+// Each test performs many runs, which is slow on a busy machine.
 describe('a failing run', { timeout: 120_000 }, () => {
   it('becomes small, keeps its violation, and replays', () => {
     // Its first violation needs no fault at all.
@@ -82,50 +82,50 @@ describe('a failing run', { timeout: 120_000 }, () => {
     expect(loadCalls(shrunk.file).length).toBeLessThanOrEqual(6);
     const wanted = runScenario(failing).info.verdict.violations.find((each) => each.id === check);
     expect(wanted === undefined ? null : violationKey(wanted)).toEqual(violationKey(shrunk.violation));
-    const again = replayed(shrunk);
-    expect(again.info.digest).toBe(shrunk.file.info.digest);
-    expect(again.info.verdict.violations.map(violationKey)).toContainEqual(violationKey(shrunk.violation));
-    const words = leftInWords(shrunk.file, shrunk.after).join('\n');
-    expect(words).toMatch(/at \d\.\d{3} s {2}crash n\d/);
-    expect(words).toMatch(/at \d\.\d{3} s {2}c\d: (put|compareAndSwap|delete) key\d/);
+    const replay = replayed(shrunk);
+    expect(replay.info.digest).toBe(shrunk.file.info.digest);
+    expect(replay.info.verdict.violations.map(violationKey)).toContainEqual(violationKey(shrunk.violation));
+    const steps = describeShrunkRun(shrunk.file, shrunk.after).join('\n');
+    expect(steps).toMatch(/at \d\.\d{3} s {2}crash n\d/);
+    expect(steps).toMatch(/at \d\.\d{3} s {2}c\d: (put|compareAndSwap|delete) key\d/);
   });
 
-  it('is the same however often it is shrunk', () => {
+  it('shrinks deterministically', () => {
     const few = (): (() => boolean) => {
       let left = 25;
       return () => left-- > 0;
     };
-    const [one, two] = [few(), few()].map((goOn) => shrink(failing, { goOn }));
+    const [one, two] = [few(), few()].map((shouldContinue) => shrink(failing, { shouldContinue: shouldContinue }));
     expect(one?.file.info.digest).toBe(two?.file.info.digest);
     expect(one?.after).toEqual(two?.after);
   });
 
-  it('loses every kind of fault that has nothing to do with it, and all other clients and operations', () => {
+  it('loses all irrelevant faults, clients and operations', () => {
     const noise = everyKind.map((action, i): ScheduledFault => ({
       atNs: 600_000_000 + i * 1_000_000,
       ...action,
     }));
-    const request = { scenario: red, seed: '1', faultSchedule: noise };
+    const request = { scenario: alwaysFailing, seed: '1', faultSchedule: noise };
     const done = new Set(runScenario(request).info.faultSchedule.map(({ kind }) => kind));
     expect([...done].sort()).toEqual([...new Set(noise.map(({ kind }) => kind))].sort());
     const { after, file } = shrink(request, always);
     expect(after.faultSchedule).toEqual([]);
     expect(after).toMatchObject({ members: 1, clients: 1 });
-    expect(loadCalls(file).map(({ words }) => words)).toEqual([expect.stringMatching(/^put a = \d+$/)]);
+    expect(loadCalls(file).map(({ description }) => description)).toEqual([expect.stringMatching(/^put a = \d+$/)]);
   });
 
-  it('says when the time was up, and still has a run that fails', () => {
-    const shrunk = shrink(failing, { goOn: () => false });
+  it('is returned unshrunk, and not exhausted, if there is no time', () => {
+    const shrunk = shrink(failing, { shouldContinue: () => false });
     expect(shrunk).toMatchObject({ tried: 0, accepted: 0, exhausted: false });
     expect(shrunk.after).toEqual(shrunk.before);
     expect(shrunk.file.info.verdict.passed).toBe(false);
   });
 
-  it('keeps the violation of the check that was asked for', () => {
+  it('keeps the violation of the requested property', () => {
     const { verdict } = runScenario(failing).info;
     const last = verdict.violations.at(-1)?.id ?? '';
     let left = 5;
-    const shrunk = shrink(failing, { goOn: () => left-- > 0, check: last });
+    const shrunk = shrink(failing, { shouldContinue: () => left-- > 0, check: last });
     expect(shrunk.violation.id).toBe(last);
     expect(() => shrink(failing, { ...always, check: 'no such' })).toThrow(ShrinkError);
   });
@@ -135,8 +135,8 @@ describe('a failing run', { timeout: 120_000 }, () => {
   });
 });
 
-describe('plainer parameters', () => {
-  it('come to an end for every kind: no action becomes itself again', () => {
+describe('shrink candidates of faults', () => {
+  it('terminate for every kind: no fault shrinks to itself', () => {
     const actions: readonly FaultAction[] = [
       ...everyKind,
       { kind: 'crash', member: 1, mode: 'random' },
@@ -159,8 +159,8 @@ describe('plainer parameters', () => {
   });
 });
 
-describe('a world of fewer endpoints', () => {
-  it('moves the numbers, and leaves out what is gone', () => {
+describe('renumbering endpoints', () => {
+  it('updates the numbers in faults, and drops faults on removed endpoints', () => {
     const numbers = new Map([
       [1, 1],
       [3, 2],
@@ -169,8 +169,8 @@ describe('a world of fewer endpoints', () => {
     const list: ScheduledFault[] = [
       { atNs: 1, kind: 'crash', member: 2, mode: 'drop' },
       { atNs: 2, kind: 'crash', member: 3, mode: 'drop' },
-      { atNs: 3, kind: 'cut', from: [1, 2], to: [3, 4] },
-      { atNs: 4, kind: 'cut', from: [2], to: [1] },
+      { atNs: 3, kind: 'partition', from: [1, 2], to: [3, 4] },
+      { atNs: 4, kind: 'partition', from: [2], to: [1] },
       { atNs: 5, kind: 'diskSwap', members: [1, 2] },
       { atNs: 6, kind: 'diskSwap', members: [3, 1] },
       { atNs: 7, kind: 'admin', via: 3, request: 'moveLeader', member: 1 },
@@ -185,7 +185,7 @@ describe('a world of fewer endpoints', () => {
     ).toBe(false);
     expect(builtInFaults.renumbered(list, numbers)).toEqual([
       { atNs: 2, kind: 'crash', member: 2, mode: 'drop' },
-      { atNs: 3, kind: 'cut', from: [1], to: [2, 3] },
+      { atNs: 3, kind: 'partition', from: [1], to: [2, 3] },
       { atNs: 6, kind: 'diskSwap', members: [2, 1] },
       { atNs: 7, kind: 'admin', via: 2, request: 'moveLeader', member: 1 },
       { atNs: 8, kind: 'heal' },

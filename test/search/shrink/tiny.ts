@@ -10,27 +10,27 @@ export const tiny: EtcdScenario = {
   clients: 2,
   durationMs: 2000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),
-  *nemesis(story) {
-    for (const member of story.members) story.slowDisk(member, { syncMinMs: 8, syncMeanMs: 20 });
-    yield* story.untilLeader();
+  *nemesis(nemesis) {
+    for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 8, syncMeanMs: 20 });
+    yield* nemesis.untilLeader();
     for (const [healthyMs, isolatedMs] of [
       [300, 66],
       [257, 62],
     ] as const) {
-      yield* story.sleep(healthyMs);
-      story.isolate(3);
-      yield* story.sleep(isolatedMs);
-      story.heal();
-      for (const member of story.members) story.crash(member, 'drop');
-      yield* story.sleep(30);
-      for (const member of story.members) story.restart(member);
+      yield* nemesis.sleep(healthyMs);
+      nemesis.isolate(3);
+      yield* nemesis.sleep(isolatedMs);
+      nemesis.heal();
+      for (const member of nemesis.members) nemesis.crash(member, 'drop');
+      yield* nemesis.sleep(30);
+      for (const member of nemesis.members) nemesis.restart(member);
     }
   },
   sometimes: [],
 };
 
-/** Breaks its own promise whatever the faults are: as soon as a client's third write, or a later one, succeeds. */
-export const red: EtcdScenario = {
+/** Fails whatever the faults are: its check is violated once a client's third or later write succeeds. */
+export const alwaysFailing: EtcdScenario = {
   name: 'never-three',
   description: 'From the third on no write is acknowledged.',
   machines: { etcd: etcd({ members: 5 }) },

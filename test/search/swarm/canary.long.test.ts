@@ -21,11 +21,11 @@ describe.each(swarms)(`a swarm of ${canaryRunsMin} from seed %i on`, (firstSeed)
     expect(canaries).toHaveLength(canaryRunsMin / canaryInterval);
   });
 
-  it('finds all of them, though one would do', () => {
+  it('detects the bug in every canary', () => {
     if (scenario === undefined) throw new Error(`the catalogue lacks ${canary.scenario}`);
     const found = canaries.map((run) => runOne(run, scenario, { bugs: [] }));
     expect(found.filter(({ passed }) => passed).map(({ seed }) => seed)).toEqual([]);
-    // Found, and not broken in some other way.
+    // Each canary failed a check instead of throwing.
     expect(found.every(({ digest }) => digest !== null)).toBe(true);
   });
 });

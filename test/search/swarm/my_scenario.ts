@@ -1,41 +1,41 @@
-/** Scenario files as a person outside this repository writes them. */
+/** Scenario files as a user writes them, outside this repository. */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../../tidy/sources.ts';
 
-/** A folder with detcd installed in it. */
+/** Installs detcd in a directory, as a symlink. */
 export function installIn(folder: string): void {
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
   symlinkSync(root, join(folder, 'node_modules', 'detcd'), 'dir');
 }
 
 const body = (nemesis: string): string => `
-  description: 'A story of my own.',
+  description: 'A custom scenario.',
   clients: 2,
   durationMs: 2000,
   workload: registers({ ...mixedRegisters, keys: 2 }),
-  *nemesis(story) {
+  *nemesis(nemesis) {
     ${nemesis}
   },
-  sometimes: [{ goal: 'somebody led', when: ({ services }) => services.etcd.facts.leaderTerms > 0 }],
+  sometimes: [{ goal: 'a leader was elected', when: ({ services }) => services.etcd.facts.leaderTerms > 0 }],
 `;
 
 const usual =
-  'yield* story.untilLeader(); yield* story.bounce(story.leader(), 200); story.note(words(story));';
+  'yield* nemesis.untilLeader(); yield* nemesis.bounce(nemesis.leader(), 200); nemesis.note(label(nemesis));';
 
-/** Two files of TypeScript, of which one imports the other. */
+/** Writes two TypeScript files, one of which imports the other. */
 export function writeTypeScript(folder: string, name = 'my-own', nemesis = usual): string {
   writeFileSync(
-    join(folder, 'words.ts'),
+    join(folder, 'label.ts'),
     `import type { Nemesis } from 'detcd';
-export const words = (story: Nemesis): string => \`\${story.members.length satisfies number} members\`;\n`,
+export const label = (nemesis: Nemesis): string => \`\${nemesis.members.length satisfies number} members\`;\n`,
   );
   const path = join(folder, `${name}.ts`);
   writeFileSync(
     path,
     `import { scenario } from 'detcd';
 import { mixedRegisters, registers } from 'detcd/scenario';
-import { words } from './words.ts';
+import { label } from './label.ts';
 
 export default scenario({
   name: '${name}',${body(nemesis)}});\n`,
@@ -48,7 +48,7 @@ export function writeJavaScript(folder: string, name = 'plain', nemesis = usual)
   writeFileSync(
     path,
     `import { mixedRegisters, registers } from 'detcd/scenario';
-const words = () => 'words';
+const label = () => 'label';
 export default {
   name: '${name}',${body(nemesis)}};\n`,
   );

@@ -27,7 +27,7 @@ function heapBytes(): number {
 }
 
 describe('a result', () => {
-  it('tells which failpoints were armed, and which ended a member', () => {
+  it('reports which failpoints were armed and which fired', () => {
     const scenario = findScenario('compaction-storm');
     if (scenario === undefined) throw new Error('the catalogue lacks compaction-storm');
     const made = runOne({ scenario: scenario.name, seed: '1', canary: false }, scenario, { bugs: [] });
@@ -39,11 +39,11 @@ describe('a result', () => {
 });
 
 describe(`${total} runs in one process`, () => {
-  it('leave nothing behind: the heap does not grow, and the first runs are the same again', () => {
+  it('do not leak: the heap stays flat, and repeating the first runs gives the same digests', () => {
     const first = Array.from({ length: catalogue.length }, (_, number) => run(number));
     const before = heapBytes();
     for (let number = catalogue.length; number < total; number++) run(number);
-    // What an engine learns of the code costs a little; a run that stayed would cost megabytes.
+    // JIT code and type feedback take a little memory. A leaked run would take megabytes.
     expect(heapBytes() - before).toBeLessThan(8 * 2 ** 20);
     const again = Array.from({ length: catalogue.length }, (_, number) => run(number));
     expect(again.map(({ digest }) => digest)).toEqual(first.map(({ digest }) => digest));

@@ -15,7 +15,7 @@ const names = (changed: Partial<SwarmPlan>): string[] =>
   );
 
 describe('a plan', () => {
-  it('gives each scenario its turn with a seed before the next seed', () => {
+  it('runs every scenario with one seed before moving to the next seed', () => {
     expect(names({})).toEqual(['a/5', 'b/5', 'c/5', 'a/6', 'b/6', 'c/6', 'a/7']);
   });
 
@@ -48,7 +48,7 @@ describe('a plan', () => {
     expect(all.length).toBe(105);
   });
 
-  it('may have no end', () => {
+  it('can be unbounded', () => {
     const runs = swarmRuns({ ...plan, runs: Infinity });
     let last = '';
     for (let i = 0; i < 3000; i++) last = (runs.next().value as { seed: string }).seed;

@@ -23,17 +23,17 @@ function settings(name: string, nemesis: string) {
 }
 
 describe('a thread', () => {
-  it('is ended with a run that never ends', async () => {
+  it('is terminated if its run times out', async () => {
     const runner = new ThreadRunner(settings('endless', 'for (;;);'), 1500);
-    const answer = await runner.run(named('endless'));
-    expect(answer).toMatchObject({
+    const outcome = await runner.run(named('endless'));
+    expect(outcome).toMatchObject({
       kind: 'lost',
       violation: { id: 'run/terminates', fields: { seconds: 1.5 } },
     });
     await runner.stop();
   });
 
-  it('is started again after a run that killed it, and makes the same run as this one', async () => {
+  it('is restarted after a run kills it, and then gives the same digests as the main thread', async () => {
     const runner = new ThreadRunner(settings('killer', 'process.exit(3);'), 60_000);
     const killed = await runner.run(named('killer'));
     expect(killed).toMatchObject({
@@ -42,9 +42,9 @@ describe('a thread', () => {
     });
     const calm = findScenario('calm-days') as EtcdScenario;
     for (const seed of ['1', '2']) {
-      const answer = await runner.run({ ...named('calm-days'), seed }); // oxlint-disable-line no-await-in-loop
+      const outcome = await runner.run({ ...named('calm-days'), seed }); // oxlint-disable-line no-await-in-loop
       const here = runOne({ ...named('calm-days'), seed }, calm, sizes);
-      expect(answer).toMatchObject({ kind: 'result', result: { digest: here.digest, passed: true } });
+      expect(outcome).toMatchObject({ kind: 'result', result: { digest: here.digest, passed: true } });
     }
     await runner.stop();
   });

@@ -2,7 +2,7 @@ import { type SwarmResult } from '../../../sim/search/swarm.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 import { createViolation, violationKey } from '../../../sim/trace/violation.ts';
 
-/** A green run. */
+/** The result of a passing run. */
 export function result(scenario: string, seed: number, changed: Partial<SwarmResult> = {}): SwarmResult {
   return {
     scenario,
@@ -27,8 +27,8 @@ export function result(scenario: string, seed: number, changed: Partial<SwarmRes
   };
 }
 
-export function failing(scenario: string, seed: number, check: string, sentence: string): SwarmResult {
-  const violation = createViolation(check, verbatim(sentence), 1, { details: [verbatim('because')] });
+export function failing(scenario: string, seed: number, check: string, message: string): SwarmResult {
+  const violation = createViolation(check, verbatim(message), 1, { details: [verbatim('because')] });
   const failure = { ...violation, signature: violationKey(violation) };
   return result(scenario, seed, { passed: false, failures: [failure] });
 }

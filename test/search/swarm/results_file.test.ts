@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { resultsPath } from '../../../cli/commands/swarm.ts';
-import { collect, exitCodeOf, summary, swarmPage } from '../../../sim/api/swarm_report.ts';
+import { collect, exitCodeOf, formatSwarmReport, swarmPage } from '../../../sim/api/swarm_report.ts';
 import { readResults, ResultsWriter } from '../../../sim/api/swarm_results.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { failing, result } from './results.ts';
@@ -35,7 +35,7 @@ function written(name: string, results: readonly ReturnType<typeof result>[], he
   return path;
 }
 
-describe('a file of results', () => {
+describe('a results file', () => {
   it('holds what was written, session after session', () => {
     const results = [result('a', 1), failing('a', 2, 'c', 'a "text" with\nlines')];
     const path = written('two/sessions.jsonl', results);
@@ -50,7 +50,7 @@ describe('a file of results', () => {
     expect(both.elapsedMs).toBe(40 + 500);
   });
 
-  it('is read up to a line that was not finished, which the next session cuts off', () => {
+  it('ignores an incomplete last line, which the next session truncates', () => {
     const path = written('torn.jsonl', [result('a', 1), result('a', 2)]);
     appendFileSync(path, '{"kind":"run","scenario":"ä');
     const torn = readResults(path);
@@ -72,26 +72,26 @@ describe('a file of results', () => {
       /line 2: expected scenario to be a string, found undefined/,
     ],
     [`${JSON.stringify({ ...session, version: 9 })}\n`, /results of version 2, found version 9/],
-  ])('is refused in a sentence if it is %j', (text, sentence) => {
+  ])('is rejected with a message if it is %j', (text, message) => {
     const path = join(folder, 'bad.jsonl');
     writeFileSync(path, text);
     expect(() => readResults(path)).toThrow(UsageError);
-    expect(() => readResults(path)).toThrow(sentence);
+    expect(() => readResults(path)).toThrow(message);
   });
 });
 
-describe('files put together', () => {
-  it('are one campaign: speeds add up, goals are judged over all', () => {
+describe('merged results files', () => {
+  it('form one campaign: speeds add up, and goals are checked across all files', () => {
     const shard = (number: number) => ({ ...session, shard: { number, count: 2 } });
     const one = written('s1.jsonl', [result('a', 1, { missed: ['g'], endedMs: 1000 })], shard(1));
     const two = written('s2.jsonl', [result('a', 2, { reached: ['g'], endedMs: 2000 })], shard(2));
-    expect(collect([readResults(one)]).red).toEqual([]);
+    expect(collect([readResults(one)]).reasons).toEqual([]);
     const both = collect([readResults(one), readResults(two)]);
-    expect(both).toMatchObject({ red: [], seedsPerMinute: 90, elapsedMs: 2000 });
+    expect(both).toMatchObject({ reasons: [], seedsPerMinute: 90, elapsedMs: 2000 });
     expect(both.counted.scenarios[0]?.goals).toEqual([{ goal: 'g', reached: 1, of: 2 }]);
   });
 
-  it('are green so far, and not green, while a shard is missing or has not come to its end', () => {
+  it('are inconclusive while a shard is missing or unfinished', () => {
     const shard = (number: number) => ({ ...session, shard: { number, count: 3 }, runs: 2 });
     const one = readResults(written('m1.jsonl', [result('a', 1), result('a', 4)], shard(1)));
     const two = readResults(written('m2.jsonl', [result('a', 2)], shard(2)));
@@ -99,14 +99,14 @@ describe('files put together', () => {
     const found = collect([one, two], { allShards: true });
     expect(found.missing).toEqual(['shard 3/3', `1 of 2 runs of ${two.path}`]);
     expect(exitCodeOf(found)).toBe(3);
-    expect(summary(found, (words) => words)).toMatch(
-      /^GREEN SO FAR .*\n {2}missing: shard 3\/3, 1 of 2 runs/,
+    expect(formatSwarmReport(found, (plain) => plain)).toMatch(
+      /\n {2}missing: shard 3\/3, 1 of 2 runs[^]*\nINCONCLUSIVE .*$/,
     );
-    expect(swarmPage(found)).toContain('GREEN SO FAR');
+    expect(swarmPage(found)).toContain('INCONCLUSIVE');
     expect(collect([one]).missing).toEqual([]);
     const last = readResults(written('m4.jsonl', [result('a', 2), result('a', 5)], shard(2)));
     expect(exitCodeOf(collect([one, last, three], { allShards: true }))).toBe(0);
-    expect(exitCodeOf({ red: [verbatim('x')], missing: ['y'] })).toBe(1);
+    expect(exitCodeOf({ reasons: [verbatim('x')], missing: ['y'] })).toBe(1);
   });
 
   it('must be of one build, and of the same scenario files', () => {
@@ -117,12 +117,12 @@ describe('files put together', () => {
     );
     const sources = (crc32c: string) => ({ sources: { mine: { path: './mine.ts', crc32c } } });
     expect(() => collect([file('c1.jsonl', sources('1')), file('c2.jsonl', sources('2'))])).toThrow(
-      /mine is another file/,
+      /the file of mine differs/,
     );
   });
 });
 
-describe('what people read', () => {
+describe('the text and HTML reports', () => {
   const source = { mine: { path: './my own/<b>.ts', crc32c: '12345678' } };
   const results = [
     result('calm-days', 1, {
@@ -135,33 +135,33 @@ describe('what people read', () => {
     failing('mine', 9, 'history/linearizability', 'get(<key2>) = "y"'),
   ];
 
-  it('names each failure once, with the lines that make it again, and what was never reached', () => {
+  it('list each failure once with its reproducing commands, and the unreached goals', () => {
     const path = written('words.jsonl', results, { ...session, sources: source });
-    const text = summary(collect([readResults(path)]), (words) => words);
-    expect(text).toContain('RED\n  2 of 4 runs failed\n  calm-days never reached this in 2 runs: a goal');
+    const text = formatSwarmReport(collect([readResults(path)]), (plain) => plain);
+    expect(text).toContain('  calm-days never reached this goal in 2 runs: a goal\nFAILED  2 of 4 runs failed\n  reproduce ');
     expect(text).toContain('failures, in 1 group');
     expect(text).toContain('2 runs: history/linearizability');
     expect(text).toContain("npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s");
-    expect(text).toMatch(/failpoints {2}1 of \d+ ended a member; armed in vain: afterSave/);
+    expect(text).toMatch(/failpoints {2}1 of \d+ fired; armed but never fired: afterSave/);
     expect(text).toMatch(/faults +crash 3/);
     expect(text).toMatch(/calm-days +2 +0 +3,000 +2 s +50 +50,000 +0\/1/);
   });
 
-  it('lists few things that were not reached, and counts many', () => {
+  it('list unreached goals if there are few, and count them if there are many', () => {
     const missed = Array.from({ length: 6 }, (_, at) => `goal ${at}`);
-    const told = (count: number): string => {
+    const reportFor = (count: number): string => {
       const run = result('calm-days', 1, { missed: missed.slice(0, count), failpoints: { beforeSave: 1 } });
-      return summary(collect([readResults(written(`few${count}.jsonl`, [run]))]), (words) => words);
+      return formatSwarmReport(collect([readResults(written(`few${count}.jsonl`, [run]))]), (plain) => plain);
     };
-    expect(told(5)).toContain(
-      '0 of 5 reached at least once; the others are judged from 2 runs of a scenario',
+    expect(reportFor(5)).toContain(
+      '0 of 5 reached at least once; the others are checked once a scenario has 2 runs',
     );
-    expect(told(5)).toContain('not in 1 run of calm-days: goal 4');
-    expect(told(6)).not.toContain('not in 1 run');
-    expect(told(6)).toMatch(/never armed: (?:\w+,\s+){7}\w+\s+and\s+\d+\s+more/);
+    expect(reportFor(5)).toContain('not in 1 run of calm-days: goal 4');
+    expect(reportFor(6)).not.toContain('not in 1 run');
+    expect(reportFor(6)).toMatch(/never armed: (?:\w+,\s+){7}\w+\s+and\s+\d+\s+more/);
   });
 
-  it('are one page without a script or a link, and nothing in it is taken for markup', () => {
+  it('produce a self-contained page that escapes its contents', () => {
     const path = written('page.jsonl', results, { ...session, sources: source });
     const page = swarmPage(collect([readResults(path)]));
     expect(page).toContain('get(&lt;key1&gt;) = &quot;x&quot;');
@@ -172,12 +172,12 @@ describe('what people read', () => {
   });
 });
 
-describe('where results go', () => {
+describe('the results path', () => {
   const there = new Set(['runs/swarm/results.jsonl', 'runs/swarm-2/results.jsonl']);
   const path = (resume: boolean, out?: string, known = there): string =>
     resultsPath(out, 'results.jsonl', resume, (each) => known.has(each.replaceAll('\\', '/')));
 
-  it('a second swarm does not need to be told of another folder, and the last one is gone on with', () => {
+  it('is a new directory for each swarm, or the last one when resuming', () => {
     expect(path(false)).toBe(join('runs', 'swarm-3', 'results.jsonl'));
     expect(path(true)).toBe(join('runs', 'swarm-2', 'results.jsonl'));
     expect(path(false, undefined, new Set())).toBe(join('runs', 'swarm', 'results.jsonl'));

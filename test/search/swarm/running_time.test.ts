@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { afterRunning } from '../../../sim/api/swarm_runs.ts';
+import { setActiveTimeout } from '../../../sim/api/swarm_runs.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());
 
-it('a run that was stopped with its process has not taken long', () => {
+it('time during which the process was suspended does not count towards the timeout', () => {
   let nowMs = 0;
   const pass = (ms: number, steps: number): void => {
     for (let i = 0; i < steps; i++) {
@@ -13,7 +13,7 @@ it('a run that was stopped with its process has not taken long', () => {
     }
   };
   const over = vi.fn<() => void>();
-  afterRunning(10_000, over, () => nowMs);
+  setActiveTimeout(10_000, over, () => nowMs);
   pass(1000, 4);
   // An hour between two ticks counts as two of them.
   pass(3_600_000, 1);
@@ -25,7 +25,7 @@ it('a run that was stopped with its process has not taken long', () => {
   expect(over).toHaveBeenCalledOnce();
 
   const stopped = vi.fn<() => void>();
-  afterRunning(10_000, stopped, () => nowMs)();
+  setActiveTimeout(10_000, stopped, () => nowMs)();
   pass(1000, 20);
   expect(stopped).not.toHaveBeenCalled();
 });

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { redReasons, tally, unreachedGoals } from '../../../sim/search/swarm.ts';
+import { failureReasons, tally, unreachedGoals } from '../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
 import { msg } from '../../../sim/base/message.ts';
 import { createViolation, violationKey, type Violation } from '../../../sim/trace/violation.ts';
@@ -33,11 +33,11 @@ describe('a tally', () => {
     result('a', 2, { reached: ['g'], missed: ['h'], faults: { crash: 1, heal: 4 } }),
     failing('b', 1, 'history/linearizability', 'get(key1) = c1.2'),
     failing('b', 12, 'history/linearizability', 'get(key4) = c9.1'),
-    failing('b', 3, 'progress', 'nobody leads'),
+    failing('b', 3, 'progress', 'no leader'),
     result('power-failure', 1, { canary: true, passed: false, bugs: ['respond-before-fsync'] }),
   ];
 
-  it('counts runs, failures by what they have in common, goals and faults; canaries apart', () => {
+  it('counts runs, failure groups, goals and faults, and counts canaries separately', () => {
     const counted = tally(results);
     expect(counted).toMatchObject({
       runs: 5,
@@ -67,41 +67,41 @@ describe('a tally', () => {
     );
   });
 
-  it('is red for each of its reasons, and green without', () => {
-    const green = [result('a', 1, { reached: ['g'] }), result('a', 2, { missed: ['g'] })];
-    expect(redReasons(tally(green), 2)).toEqual([]);
-    expect(redReasons(tally([...green, failing('a', 3, 'c', 's')]), 2)).toMatchObject([
+  it('fails for each failure reason, and passes without one', () => {
+    const passing = [result('a', 1, { reached: ['g'] }), result('a', 2, { missed: ['g'] })];
+    expect(failureReasons(tally(passing), 2)).toEqual([]);
+    expect(failureReasons(tally([...passing, failing('a', 3, 'c', 's')]), 2)).toMatchObject([
       { message: '1 of 3 runs failed' },
     ]);
     const missed = tally([result('a', 1, { missed: ['g'] }), result('a', 2, { missed: ['g'] })]);
-    expect(redReasons(missed, 2)).toMatchObject([{ message: 'a never reached this in 2 runs: g' }]);
-    expect(redReasons(missed, 3)).toEqual([]);
+    expect(failureReasons(missed, 2)).toMatchObject([{ message: 'a never reached this goal in 2 runs: g' }]);
+    expect(failureReasons(missed, 3)).toEqual([]);
     expect(unreachedGoals(missed, 0)).toEqual([]);
-    const silent = tally([...green, result('power-failure', 1, { canary: true })]);
-    expect(redReasons(silent, 2)).toMatchObject([
+    const silent = tally([...passing, result('power-failure', 1, { canary: true })]);
+    expect(failureReasons(silent, 2)).toMatchObject([
       { message: 'the canary, respond-before-fsync, was not found in 1 runs' },
     ]);
     const threw = tally([
-      ...green,
+      ...passing,
       result('power-failure', 1, { canary: true, passed: false, digest: null }),
     ]);
-    expect(redReasons(threw, 2)).toHaveLength(1);
+    expect(failureReasons(threw, 2)).toHaveLength(1);
   });
 
-  it('counts the same run once, tells of two digests, and does not hide the run that failed', () => {
+  it('counts a repeated run once, reports differing digests, and keeps the failure', () => {
     const twice = tally([result('a', 1), result('a', 1)]);
     expect(twice.runs).toBe(1);
-    expect(redReasons(twice, 1)).toEqual([]);
+    expect(failureReasons(twice, 1)).toEqual([]);
     const other = tally([result('a', 1), { ...failing('a', 1, 'c', 's'), digest: 'other' }]);
     expect(other.runs).toBe(1);
     expect(other.failedRuns).toBe(1);
     expect(other.disagreements).toEqual([{ scenario: 'a', seed: '1', digests: ['a-1', 'other'] }]);
     expect(
-      redReasons(other, 1)
+      failureReasons(other, 1)
         .map(({ message }) => message)
         .join(),
     ).toContain('a seed 1 is not deterministic');
-    // Of another size it is another run.
+    // A different cluster size makes it a different run.
     expect(tally([result('a', 1), result('a', 1, { members: 5, digest: 'x' })]).disagreements).toEqual([]);
   });
 });

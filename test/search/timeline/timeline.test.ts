@@ -3,7 +3,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
 import { openRun, type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
-import { forkedList, ForkError, forkRun, type Rest, Timeline } from '../../../sim/search/timeline.ts';
+import { forkedSchedule, ForkError, forkRun, type ForkContinuation, Timeline } from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
@@ -26,7 +26,7 @@ function straight(atNs: number) {
 }
 
 function filled(keyframes: number, of = request): Timeline {
-  const timeline = new Timeline(of, { keyframes, eventsApart: 1 });
+  const timeline = new Timeline(of, { keyframesMax: keyframes, eventsApart: 1 });
   for (let steps = 0; timeline.refill(400 * nsPerMs); steps++) expect(steps).toBeLessThan(1000);
   return timeline;
 }
@@ -34,30 +34,30 @@ function filled(keyframes: number, of = request): Timeline {
 describe('seeking', () => {
   const times = [1234, 2999, 1, 2000, 1999, 1000, 2500, 700, 3000].map((ms) => ms * nsPerMs);
 
-  it('gives the world that a straight run has at that time, wherever it looked before', () => {
+  it('gives the same state as an uninterrupted run, in any seek order', () => {
     const timeline = filled(5);
     expect(timeline.worlds).toBe(5);
     for (const [i, atNs] of times.entries()) {
       const { run, nowNs } = timeline.seek(atNs);
       expect(nowNs).toBe(atNs);
       expect(run.trace.digestText).toBe(straight(atNs));
-      // Not every time is there time to refill.
+      // The caller does not always have time to refill.
       if (i % 2 === 0) timeline.refill();
     }
   });
 
-  it('runs no more than its share of the events once it is refilled, and never more than its worlds', () => {
+  it('simulates at most one keyframe interval after a refill, and keeps a bounded number of worlds', () => {
     const timeline = filled(6);
     const events = straightRun(3000 * nsPerMs).length;
     for (const atNs of times) {
-      // One step of the first run more: it was asked a thousand times.
+      // The margin is one survey step, because keyframes are placed only at step boundaries.
       expect(timeline.seek(atNs).ranEvents).toBeLessThanOrEqual(events / 6 + 400);
       while (timeline.refill()) expect(timeline.worlds).toBeLessThanOrEqual(8);
     }
   });
 
-  it('has its worlds as far apart in events: close together where much happens', () => {
-    const { placesNs } = filled(6);
+  it('spaces keyframes evenly by events', () => {
+    const { keyframeTimesNs: placesNs } = filled(6);
     const run = openRun(request);
     const counts = [...placesNs, 3000 * nsPerMs].map((atNs) => {
       run.runUntil(atNs);
@@ -68,20 +68,20 @@ describe('seeking', () => {
     expect(placesNs[0]).toBe(0);
     expect(gaps).toHaveLength(5);
     for (const gap of gaps) expect(Math.abs(gap - events / 6)).toBeLessThan(400);
-    // Not so in time: the first election takes a third of it, and writes little.
+    // The spacing in time is uneven: the first election takes a third of the run but has few events.
     const waits = placesNs.slice(1).map((atNs, i) => atNs - (placesNs[i] ?? 0));
     expect(Math.max(...waits)).toBeGreaterThan(2 * Math.min(...waits));
   });
 
-  it('has no more worlds than are worth their memory; a log that a start reads is work, too', () => {
+  it('limits keyframes by the minimum spacing, and counts log replay as work', () => {
     const trace = straightRun(3000 * nsPerMs);
     const read = eventsOfKind(trace, 'recovered').reduce((sum, row) => sum + trace.arg(row, 0), 0);
     expect(read).toBeGreaterThan(10);
     const events = trace.length + 2 * read;
     const placesOf = (eventsApart: number): number => {
-      const timeline = new Timeline(request, { keyframes: 6, eventsApart });
-      while (timeline.placesNs.length === 0) timeline.refill(3000 * nsPerMs);
-      return timeline.placesNs.length;
+      const timeline = new Timeline(request, { keyframesMax: 6, eventsApart });
+      while (timeline.keyframeTimesNs.length === 0) timeline.refill(3000 * nsPerMs);
+      return timeline.keyframeTimesNs.length;
     };
     expect(placesOf(Math.floor(events / 3))).toBe(3);
     expect(placesOf(Math.floor(events / 3) + 1)).toBe(2);
@@ -89,18 +89,19 @@ describe('seeking', () => {
     expect(placesOf(Math.floor(events / 9))).toBe(6);
   });
 
-  it('with a clock, has its worlds as far apart in what it costs to run the way; no more than there is memory for', () => {
+  it('with a clock, spaces keyframes by wall time, within the memory budget', () => {
     const placesOf = (megabytes: number): readonly number[] => {
       let [calls, ms] = [0, 0];
-      // Read before and after each of 1,024 steps: those of the last quarter take a hundred times as long.
+      // The clock is read before and after each of 1,024 steps. Steps in the last quarter take 100 times as
+      // long.
       const clock = (): number => {
         calls++;
         if (calls % 2 === 0) ms += calls > 2 * 768 ? 10 : 0.1;
         return ms;
       };
       const timeline = new Timeline(request, { clock, msApart: 200, megabytes });
-      while (timeline.placesNs.length === 0) timeline.refill(3000 * nsPerMs);
-      return timeline.placesNs;
+      while (timeline.keyframeTimesNs.length === 0) timeline.refill(3000 * nsPerMs);
+      return timeline.keyframeTimesNs;
     };
     const places = placesOf(1000);
     expect(places).toHaveLength(13);
@@ -109,7 +110,7 @@ describe('seeking', () => {
     expect(placesOf(1)).toHaveLength(1);
   });
 
-  it('has one copy of what the worlds have in common, which no fork writes into', () => {
+  it('shares records between keyframes, and a fork does not modify them', () => {
     const stored = withStoredFaults(request);
     const timeline = filled(5, stored);
     const written = (atNs: number) => clusterOf(timeline.seek(atNs).run);
@@ -123,13 +124,13 @@ describe('seeking', () => {
     expect(trace.kinds).not.toBe(late.world.trace.kinds);
     const after = straightRun(2900 * nsPerMs, stored);
     expect(firstDifference(trace, after)).toBeLessThan(after.length);
-    // Row for row, not by the digest that each world rolls on by itself.
+    // Compare the rows themselves, because each world computes its rolling digest separately.
     const file = { info: whole.info, trace: written(2900 * nsPerMs).world.trace };
     expect(encodeRunFile(file)).toEqual(encodeRunFile({ info: whole.info, trace: after }));
   });
 
-  it('goes on from the last world when that is nearer, and needs no keyframe for it', () => {
-    const timeline = new Timeline(request, { keyframes: 4 });
+  it('continues from the previous seek if that is nearer than any keyframe', () => {
+    const timeline = new Timeline(request, { keyframesMax: 4 });
     const before = timeline.worlds;
     expect(timeline.seek(1000 * nsPerMs).ranNs).toBe(1000 * nsPerMs);
     expect(timeline.seek(1050 * nsPerMs).ranNs).toBe(50 * nsPerMs);
@@ -137,7 +138,7 @@ describe('seeking', () => {
     expect(timeline.seek(900 * nsPerMs).ranNs).toBe(900 * nsPerMs);
   });
 
-  it('stops where a run stops in which something broke', () => {
+  it('stops at the early end of a run that has a violation', () => {
     const broken: RunRequest = {
       scenario: tiny,
       seed: '3',
@@ -148,16 +149,16 @@ describe('seeking', () => {
     const { nowNs, run } = timeline.seek(59_000 * nsPerMs);
     expect(nowNs).toBeLessThan(40_000 * nsPerMs);
     expect(clusterOf(run).violations.length).toBeGreaterThan(0);
-    expect(timeline.placesNs).toHaveLength(6);
-    expect(Math.max(...timeline.placesNs)).toBeLessThan(nowNs);
+    expect(timeline.keyframeTimesNs).toHaveLength(6);
+    expect(Math.max(...timeline.keyframeTimesNs)).toBeLessThan(nowNs);
   });
 });
 
 describe('a fork', () => {
   const atNs = 1500 * nsPerMs;
-  const rests: readonly Rest[] = ['recorded', 'nemesis'];
+  const rests: readonly ForkContinuation[] = ['recorded', 'nemesis'];
 
-  it.each(rests)('without a change is the run itself (%s)', (rest) => {
+  it.each(rests)('without new faults equals the original run (%s)', (rest) => {
     for (const of of [request, asList]) {
       const file = forkRun(of, recorded, { atNs, rest, faultSchedule: [] });
       expect(file.info.digest).toBe(whole.info.digest);
@@ -183,20 +184,20 @@ describe('a fork', () => {
     },
   );
 
-  it('is the same from a list, from the start, and from a world that stands still', () => {
+  it('is the same from a schedule, from time 0 and from a keyframe', () => {
     for (const rest of ['recorded', 'nothing'] as const) {
       const fork = {
         atNs,
         rest,
         faultSchedule: [change, { ...change, atNs: atNs + 1, kind: 'resume' as const }],
       };
-      const list = forkedList(recorded, fork);
+      const list = forkedSchedule(recorded, fork);
       const digest = runScenario({ ...request, faultSchedule: list }).info.digest;
       expect(forkRun(request, recorded, fork).info.digest).toBe(digest);
       for (const of of [request, asList]) {
         const timeline = filled(3, of);
         expect(timeline.fork(fork, recorded).close().info.digest).toBe(digest);
-        // Another fork of the same timeline, and a seek, see nothing of it.
+        // The fork affects neither another fork nor a seek.
         expect(
           timeline.fork({ ...fork, faultSchedule: [], rest: 'recorded' }, recorded).close().info.digest,
         ).toBe(whole.info.digest);
@@ -205,16 +206,16 @@ describe('a fork', () => {
     }
   });
 
-  it('does not change the past, and knows whose faults a list has', () => {
+  it('rejects faults before its time, a nemesis that did not produce the schedule, and a time after the end', () => {
     const early = { ...change, atNs: atNs - 1 };
     const fork = { atNs, rest: 'recorded', faultSchedule: [early] } as const;
     expect(() => forkRun(request, recorded, fork)).toThrow(ForkError);
-    expect(() => forkedList(recorded, fork)).toThrow('changes nothing before its own time');
+    expect(() => forkedSchedule(recorded, fork)).toThrow('cannot add a fault before its own time');
     const others = recorded.slice(1);
     const live = { atNs: 2900 * nsPerMs, rest: 'nemesis', faultSchedule: [] } as const;
     expect(recorded[0]?.atNs).toBeLessThan(live.atNs);
-    expect(() => forkRun(request, others, live)).toThrow('not those of its scenario');
+    expect(() => forkRun(request, others, live)).toThrow('the nemesis cannot continue');
     const late = { atNs: 3001 * nsPerMs, rest: 'nothing', faultSchedule: [] } as const;
-    expect(() => forkRun(request, recorded, late)).toThrow('expected a time until the load ends at 3 s');
+    expect(() => forkRun(request, recorded, late)).toThrow('expected a time no later than the end of the fault phase at 3 s');
   });
 });

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { plainCopies } from '../../../core/base/bytes.ts';
 import { bufferCopies } from '../../../core/serve/host/ports.ts';
 
-it('Node’s copies give what the plain ones give, also in a view of a larger buffer', () => {
+it('Buffer-based copies match the plain implementation, including on a view of a larger buffer', () => {
   const padding = fc.nat({ max: 9 });
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600, size: 'max' }), padding, padding, (all, offset, start) => {

@@ -14,14 +14,14 @@ import { entry, metadata, state } from '../../storage/wal/support.ts';
 let root = '';
 let completed: (readonly [Token, DiskErrorCode | null])[] = [];
 let disk: DirectoryDisk;
-let told: (token: Token) => void;
+let onSync: (token: Token) => void;
 
 function openDisk(calls: SyncCalls = systemCalls): DirectoryDisk {
   return new DirectoryDisk(
     root,
     (token, error) => {
       completed.push([token, error]);
-      told(token);
+      onSync(token);
     },
     calls,
   );
@@ -38,7 +38,7 @@ function bytes(text: string): Uint8Array {
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'detcd-disk-'));
   completed = [];
-  told = () => {};
+  onSync = () => {};
   disk = openDisk();
 });
 afterEach(async () => {
@@ -46,7 +46,7 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** Syncs that the test lets through one by one. */
+/** Fake sync calls that the test completes one at a time. */
 function heldSyncs(): { readonly calls: SyncCalls; readonly log: string[]; release(error?: string): void } {
   const held: ((error: NodeJS.ErrnoException | null) => void)[] = [];
   const log: string[] = [];
@@ -65,7 +65,7 @@ function heldSyncs(): { readonly calls: SyncCalls; readonly log: string[]; relea
   };
 }
 
-describe('a real directory as a disk', () => {
+describe('DirectoryDisk', () => {
   it('writes, fills gaps with zeros, truncates, reads, renames, removes, lists', () => {
     disk.makeDirectory('member');
     disk.makeDirectory('member');
@@ -87,7 +87,7 @@ describe('a real directory as a disk', () => {
     expect(() => disk.read('member/a', 0, 1)).toThrow('ENOENT: read member/a');
   });
 
-  it('goes on writing to a file whose directory has another name since', async () => {
+  it('keeps writing to a file after its directory is renamed', async () => {
     disk.makeDirectory('wal.tmp');
     disk.write('wal.tmp/0', 0, bytes('one'));
     disk.rename('wal.tmp', 'wal');
@@ -98,14 +98,14 @@ describe('a real directory as a disk', () => {
     expect(completed).toEqual([[1, null]]);
   });
 
-  it('lets only the owner in', () => {
+  it('creates files and directories that only the owner can access', () => {
     disk.makeDirectory('member');
     disk.write('member/db', 0, bytes('x'));
     expect(statSync(join(root, 'member')).mode & 0o777).toBe(0o700);
     expect(statSync(join(root, 'member', 'db')).mode & 0o777).toBe(0o600);
   });
 
-  it('does not leave the directory', () => {
+  it('rejects paths that escape the directory', () => {
     for (const path of ['../x', '/etc/passwd', 'a/../../x', 'a\0b']) {
       expect(() => disk.read(path, 0, 1)).toThrow('outside of the directory');
       disk.write(path, 0, bytes('x'));
@@ -114,7 +114,7 @@ describe('a real directory as a disk', () => {
     expect(disk.list('')).toEqual([]);
   });
 
-  it('reads large files of zeros without keeping the zeros', () => {
+  it('reads a large file of zeros without using memory for them', () => {
     const mebibytes = 48;
     disk.write('log', 0, bytes('start'));
     disk.truncate('log', mebibytes * 1024 * 1024);
@@ -126,8 +126,8 @@ describe('a real directory as a disk', () => {
   });
 });
 
-describe('its syncs', () => {
-  it('complete in the order of submission, never within the call, files and directories alike', async () => {
+describe('DirectoryDisk syncs', () => {
+  it('complete asynchronously and in submission order, for files and directories', async () => {
     disk.write('a', 0, bytes('a'));
     disk.write('b', 0, bytes('b'));
     for (const [token, path] of ['a', 'b', 'a', 'a', 'b'].entries()) disk.sync(path, token);
@@ -139,7 +139,7 @@ describe('its syncs', () => {
     expect(completed.every(([, error]) => error === null)).toBe(true);
   });
 
-  it('run one at a time; neighbours for one file share one, but not one that has begun', () => {
+  it('run one at a time and merge adjacent queued syncs of the same file', () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
     disk.write('a', 0, bytes('a'));
@@ -160,7 +160,7 @@ describe('its syncs', () => {
     expect(completed.map(([token]) => token)).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('of the log do not wait for others, and the disk is closed after both', () => {
+  it('use a separate queue for the WAL, and close waits for both queues', () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
     for (const folder of ['member', 'member/wal']) disk.makeDirectory(folder);
@@ -171,7 +171,7 @@ describe('its syncs', () => {
     expect(held.log).toEqual(['file', 'file']);
     let isClosed = false;
     disk.close(() => (isClosed = true));
-    told = (token) => token === 1 && disk.sync('db', 2);
+    onSync = (token) => token === 1 && disk.sync('db', 2);
     for (let left = 3; left > 0; left--) {
       expect(isClosed).toBe(false);
       held.release();
@@ -179,12 +179,12 @@ describe('its syncs', () => {
     expect(isClosed).toBe(true);
   });
 
-  it('that are submitted while others are told of wait for their turn', () => {
+  it('are queued when submitted from a completion callback', () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
     disk.write('a', 0, bytes('a'));
     disk.write('b', 0, bytes('b'));
-    told = (token) => {
+    onSync = (token) => {
       if (token === 1) disk.sync('b', 3);
     };
     disk.sync('a', 1);
@@ -196,7 +196,7 @@ describe('its syncs', () => {
     expect(completed.map(([token]) => token)).toEqual([1, 2, 3]);
   });
 
-  it('that fail say so, and all later ones of that file do, those of others not', async () => {
+  it('keep failing for a file after one failure, without affecting other files', async () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
     disk.write('a', 0, bytes('a'));
@@ -215,7 +215,7 @@ describe('its syncs', () => {
     expect(held.log).toEqual(['file', 'file']);
   });
 
-  it('keep a file open until they are done, even if it is removed meanwhile', () => {
+  it('keep a removed file open until they complete', () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
     disk.write('a', 0, bytes('a'));
@@ -233,9 +233,9 @@ describe('its syncs', () => {
   });
 });
 
-describe('its errors', () => {
+describe('DirectoryDisk errors', () => {
   it.skipIf(statSync('/dev/full', { throwIfNoEntry: false }) === undefined)(
-    'of writes come with the next sync, once, and writing itself never throws',
+    'a write never throws, and the next sync reports its error once',
     async () => {
       symlinkSync('/dev/full', join(root, 'full'));
       const nothingToSync: SyncCalls = {
@@ -254,7 +254,7 @@ describe('its errors', () => {
     },
   );
 
-  it('of names come with the next sync of a directory', async () => {
+  it('the next directory sync reports a failed rename', async () => {
     disk.rename('missing', 'other');
     disk.syncDirectory('', 1);
     disk.syncDirectory('', 2);
@@ -267,7 +267,7 @@ describe('its errors', () => {
     ]);
   });
 
-  it('of files that can not be opened come with their sync', async () => {
+  it('the sync of a file reports that it could not be opened', async () => {
     writeFileSync(join(root, 'file'), '');
     disk.write('file/below', 0, bytes('x'));
     disk.sync('file/below', 1);
@@ -283,18 +283,18 @@ describe('its errors', () => {
   });
 });
 
-describe('the log and the backend on it', () => {
+describe('a WAL and a backend on a DirectoryDisk', () => {
   const walStep = 1;
   const backendStep = 2;
 
-  it('are there again when the directory is opened anew', async () => {
+  it('keep their data when the directory is reopened', async () => {
     disk.makeDirectory('member');
     disk.makeDirectory('member/snap');
     const wal = Wal.create(disk, 'member/wal', metadata, { stepToken: walStep });
     const backend = Backend.open(disk, 'member/snap/db', { stepToken: backendStep });
     const durable = new Promise<void>((resolve) => {
       const wanted = new Set([10, 11]);
-      told = (token) => {
+      onSync = (token) => {
         if (!wal.onDisk(token) && !backend.onDisk(token)) wanted.delete(token);
         if (wanted.size === 0 && backend.settled) resolve();
       };
@@ -309,12 +309,12 @@ describe('the log and the backend on it', () => {
     await durable;
     await closed();
     expect(completed.every(([, error]) => error === null)).toBe(true);
-    told = () => {};
-    const again = openDisk();
-    expect(verifyWal(again, 'member/wal', noSnapshot)).toMatchObject({ entryCount: 3, lastIndex: 3 });
-    expect(openWal(again, 'member/wal', noSnapshot, { stepToken: walStep }).entries).toHaveLength(3);
-    const reopened = Backend.open(again, 'member/snap/db', { stepToken: backendStep });
+    onSync = () => {};
+    const reopenedDisk = openDisk();
+    expect(verifyWal(reopenedDisk, 'member/wal', noSnapshot)).toMatchObject({ entryCount: 3, lastIndex: 3 });
+    expect(openWal(reopenedDisk, 'member/wal', noSnapshot, { stepToken: walStep }).entries).toHaveLength(3);
+    const reopened = Backend.open(reopenedDisk, 'member/snap/db', { stepToken: backendStep });
     expect(reopened.read().get(Buckets.cluster, fromText('clusterVersion'))).toEqual(bytes('3.4.0'));
-    await closed(again);
+    await closed(reopenedDisk);
   });
 });

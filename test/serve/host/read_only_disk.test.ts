@@ -13,8 +13,8 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(root, { recursive: true }));
 
-describe('a directory that is only looked at', () => {
-  it('reads, and tells missing files from empty ones', () => {
+describe('ReadOnlyDisk', () => {
+  it('reads files and distinguishes missing files from empty ones', () => {
     const disk = new ReadOnlyDisk(root);
     expect(disk.list('')).toEqual(['member']);
     expect(disk.list('member')).toEqual(['a', 'b']);

@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { fromText, toBytes } from '../../../core/base/bytes.ts';
 import { statusOf } from '../../../cli/ctl/snapshot.ts';
-import { snapshotPieces } from '../../../core/serve/endpoints/grpc.ts';
+import { snapshotChunks } from '../../../core/serve/endpoints/grpc.ts';
 import { readDatabase } from '../../../core/storage/backend/database.ts';
-import { withDetcd } from './detcd_here.ts';
+import { withDetcd } from './in_process_detcd.ts';
 
-describe('a snapshot that a client gets', () => {
-  it('is of one moment, whole, and holds all that was acknowledged, though writes and a defragmentation go on', async () => {
+describe('a client snapshot', () => {
+  it('is consistent and has all acknowledged writes despite concurrent writes and defragmentation', async () => {
     await withDetcd({}, async ({ served: { host } }) => {
       const put = (key: string, value: string): Promise<unknown> =>
         host.request(
@@ -23,10 +23,10 @@ describe('a snapshot that a client gets', () => {
       const revision = host.member.revision;
       const parts: Uint8Array[] = [];
       const left: number[] = [];
-      for await (const { blob, remaining_bytes } of snapshotPieces(host, undefined)) {
+      for await (const { blob, remaining_bytes } of snapshotChunks(host, undefined)) {
         parts.push(toBytes(blob));
         left.push(remaining_bytes);
-        // Pages are given up and used again meanwhile, and the file is replaced.
+        // Free and reuse pages during the download, and replace the file once.
         await puts(20, `${left.length}`.repeat(300));
         host.state?.backend.commit();
         if (left.length === 2) await host.request({ kind: 'defragment', defragment: {} }, undefined);
@@ -41,15 +41,15 @@ describe('a snapshot that a client gets', () => {
       );
       const found = statusOf(database);
       expect([found.revision, found.hash]).toEqual([revision, hash]);
-      // Both metas name the state; every page is reachable once, or free.
+      // The file is exactly as long as its meta page says.
       expect(readDatabase(database).meta.highWater * 4096).toBe(database.length);
       expect(host.state?.backend.openReaders).toBe(0);
     });
   });
 
-  it('that is given up leaves nothing open', async () => {
+  it('closes its read transaction when abandoned', async () => {
     await withDetcd({}, async ({ served: { host } }) => {
-      const pieces = snapshotPieces(host, undefined);
+      const pieces = snapshotChunks(host, undefined);
       await pieces.next();
       expect(host.state?.backend.openReaders).toBe(1);
       await pieces.return();

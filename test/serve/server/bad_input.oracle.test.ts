@@ -7,10 +7,10 @@ import { readFlags } from '../../../core/serve/config/flags.ts';
 import { serveConfigOf } from '../../../core/serve/config/serve_config.ts';
 import { serve } from '../../../core/serve/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere, flagsOf } from './detcd_here.ts';
+import { InProcessDetcd, flagsOf } from './in_process_detcd.ts';
 import { freePort } from '../../free_port.ts';
 
-/** One unary call with bytes as they are. */
+/** Makes one unary call with a raw message. */
 function call(client: Client, path: string, message: Uint8Array): Promise<string> {
   const same = (value: Buffer): Buffer => value;
   return new Promise((resolve) => {
@@ -21,15 +21,15 @@ function call(client: Client, path: string, message: Uint8Array): Promise<string
   });
 }
 
-/** Sends bytes and returns what comes back until the other side closes. */
-function talk(port: number, bytes: string): Promise<string> {
+/** Sends raw bytes and returns everything received until the connection closes. */
+function sendRaw(port: number, bytes: string): Promise<string> {
   return new Promise((resolve) => {
-    let answer = '';
+    let received = '';
     const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
     socket.setTimeout(3000, () => socket.destroy());
-    socket.on('data', (data) => void (answer += data.toString('latin1')));
+    socket.on('data', (data) => void (received += data.toString('latin1')));
     socket.on('error', () => undefined);
-    socket.on('close', () => resolve(answer));
+    socket.on('close', () => resolve(received));
   });
 }
 
@@ -48,11 +48,11 @@ async function refusal(
   return 'it started';
 }
 
-describe('what a running member is sent', () => {
-  let detcd: DetcdHere;
+describe('bad input to a running member', () => {
+  let detcd: InProcessDetcd;
   let client: Client;
   beforeAll(async () => {
-    detcd = await DetcdHere.start();
+    detcd = await InProcessDetcd.start();
     client = new Client(detcd.url.replace('http://', ''), credentials.createInsecure());
   });
   afterAll(async () => {
@@ -60,17 +60,17 @@ describe('what a running member is sent', () => {
     await detcd.end();
   });
 
-  it('malformed HTTP: it is refused, and the member goes on', async () => {
-    expect(await talk(detcd.port, 'nonsense\r\n\r\n')).toContain('400 Bad Request');
-    // The beginning of a preface, and no more: nothing is done for it meanwhile.
+  it('rejects malformed HTTP and keeps serving', async () => {
+    expect(await sendRaw(detcd.port, 'nonsense\r\n\r\n')).toContain('400 Bad Request');
+    // An incomplete HTTP/2 preface must not make the server spin.
     const used = process.cpuUsage();
-    await talk(detcd.port, 'PRI * HT');
+    await sendRaw(detcd.port, 'PRI * HT');
     expect(process.cpuUsage(used).user).toBeLessThan(1_500_000);
-    expect(await talk(detcd.port, `GET / HTTP/1.1\r\nBad Header: ${'x'.repeat(100_000)}\r\n\r\n`)).toContain(
+    expect(await sendRaw(detcd.port, `GET / HTTP/1.1\r\nBad Header: ${'x'.repeat(100_000)}\r\n\r\n`)).toContain(
       '400',
     );
     expect(
-      await talk(detcd.port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nthis is no frame at all'.padEnd(70_000, 'x')),
+      await sendRaw(detcd.port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nthis is no frame at all'.padEnd(70_000, 'x')),
     ).not.toContain('200');
     for (const body of ['{bad', '[]', '{"key":1}', '{"key":"not base64"}', '{"limit":"x","key":"YQ=="}']) {
       const response = await fetch(`${detcd.url}/v3/kv/range`, { method: 'POST', body });
@@ -82,10 +82,10 @@ describe('what a running member is sent', () => {
     expect(await call(client, '/etcdserverpb.KV/Range', Buffer.from('0a0161', 'hex'))).toBe('ok');
   });
 
-  it('malformed gRPC: the call fails, and no other', async () => {
+  it('fails only the malformed gRPC call', async () => {
     expect(await call(client, '/etcdserverpb.KV/Put', Buffer.from('0affffffff', 'hex'))).toMatch(/^13 /);
     expect(await call(client, '/etcdserverpb.KV/Nothing', Buffer.alloc(0))).toMatch(/^12 /);
-    // An operation in which nothing is chosen.
+    // A txn operation with an empty oneof.
     expect(await call(client, '/etcdserverpb.KV/Txn', Buffer.from('1200', 'hex'))).toBe(
       '3 etcdserver: key not found',
     );
@@ -94,7 +94,7 @@ describe('what a running member is sent', () => {
     );
   });
 
-  it('requests that are too large, in etcd’s words', async () => {
+  it('rejects oversized requests with etcd’s messages', async () => {
     const put = (bytes: number): Uint8Array => {
       const length: number[] = [];
       for (let rest = bytes; ; rest = Math.floor(rest / 128)) {
@@ -110,7 +110,7 @@ describe('what a running member is sent', () => {
     expect(await call(client, '/etcdserverpb.KV/Put', put(3_000_000))).toMatch(/^8 .*larger than max/);
   });
 
-  it('clients that vanish, and one that does not read: writes go on, and what they held is let go', async () => {
+  it('keeps accepting writes while watchers do not read, and frees their streams on disconnect', async () => {
     const watching = await Promise.all(
       Array.from({ length: 8 }, async () => {
         const response = await fetch(`${detcd.url}/v3/watch`, {
@@ -137,7 +137,7 @@ describe('what a running member is sent', () => {
     expect(detcd.served.host.streamsOpen).toBe(0);
   });
 
-  it('a client that asks for a snapshot and does not read it: writes go on, and its pages are let go when it is gone', async () => {
+  it('keeps accepting writes while a snapshot is not read, and frees its pages on disconnect', async () => {
     const value = Buffer.alloc(1_000_000, 'v').toString('base64');
     const put = (key: string): Promise<Response> =>
       fetch(`${detcd.url}/v3/kv/put`, { method: 'POST', body: JSON.stringify({ key: btoa(key), value }) });
@@ -154,13 +154,13 @@ describe('what a running member is sent', () => {
     expect(readers()).toBe(0);
   });
 
-  it('tokens and passwords: no log holds them', async () => {
+  it('never logs tokens or passwords', async () => {
     await withAuth(detcd);
     expect(detcd.lines.join('')).not.toMatch(/s3cret|tok3n/);
   });
 });
 
-async function withAuth(detcd: DetcdHere): Promise<void> {
+async function withAuth(detcd: InProcessDetcd): Promise<void> {
   const post = async (path: string, body: object, token = ''): Promise<Record<string, string>> => {
     const headers = token === '' ? {} : { authorization: token };
     const response = await fetch(`${detcd.url}/v3/auth/${path}`, {
@@ -181,11 +181,11 @@ async function withAuth(detcd: DetcdHere): Promise<void> {
   await post('disable', {}, token);
 }
 
-describe('what a member is started with', () => {
+describe('bad startup conditions', () => {
   const root = scratchDirectory();
   let made = '';
   beforeAll(async () => {
-    const first = await DetcdHere.start({ directory: join(root, 'made') });
+    const first = await InProcessDetcd.start({ directory: join(root, 'made') });
     await fetch(`${first.url}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' });
     await first.stop();
     made = first.directory;
@@ -198,7 +198,7 @@ describe('what a member is started with', () => {
     return directory;
   }
 
-  it('an address in use', async () => {
+  it('rejects an address in use', async () => {
     const taken: Server = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
     const { port } = taken.address() as { port: number };
@@ -207,24 +207,24 @@ describe('what a member is started with', () => {
     taken.close();
   });
 
-  it('a directory in use', async () => {
+  it('rejects a directory in use', async () => {
     const directory = copyOfMade('used');
     const port = await freePort();
-    const running = await DetcdHere.start({ directory, port });
+    const running = await InProcessDetcd.start({ directory, port });
     const reason = await refusal(directory, [], `http://127.0.0.1:${await freePort()}`);
     expect(reason).toContain(`the data directory ${directory} is used by another process`);
     await running.stop();
   });
 
-  it('a directory that was made with other flags keeps its ids, as in etcd', async () => {
+  it('keeps the ids of a directory that was created with other flags, as etcd does', async () => {
     const directory = copyOfMade('others');
-    const first = await DetcdHere.start({ directory, args: ['--initial-cluster-token=other'] });
+    const first = await InProcessDetcd.start({ directory, args: ['--initial-cluster-token=other'] });
     const reply = await fetch(`${first.url}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
     expect(await reply.json()).toMatchObject({ kvs: [{ value: 'Yg==' }] });
     await first.stop();
   });
 
-  it('a log and a database of two different members', async () => {
+  it('rejects a database whose WAL is missing', async () => {
     const directory = copyOfMade('mixed');
     rmSync(join(directory, 'member/wal'), { recursive: true });
     expect(await refusal(directory, [], `http://127.0.0.1:${await freePort()}`)).toMatch(
@@ -232,7 +232,7 @@ describe('what a member is started with', () => {
     );
   });
 
-  it('a broken log, and a broken database', async () => {
+  it('rejects a corrupt WAL or database', async () => {
     const broken = copyOfMade('broken');
     const wal = join(broken, 'member/wal');
     const [name = ''] = readdirSync(wal);
@@ -249,7 +249,7 @@ describe('what a member is started with', () => {
     expect(await refusal(other, [], `http://127.0.0.1:${await freePort()}`)).toMatch(/member\/snap\/db/);
   });
 
-  it('files of keys that are none', async () => {
+  it('rejects missing or invalid key files', async () => {
     const url = 'https://127.0.0.1:1';
     const missing = ['--cert-file=/nonexistent/c.pem', '--key-file=/nonexistent/k.pem'];
     expect(await refusal(join(root, 'tls'), missing, url)).toContain('/nonexistent/c.pem');
@@ -270,7 +270,7 @@ describe('what a member is started with', () => {
     expect(await refusal(join(root, 'peer'), peer)).toContain('/nonexistent/c.pem');
   });
 
-  it('a cluster that is not there, a peer address that is not free', async () => {
+  it('rejects an unreachable cluster and a peer address in use', async () => {
     const cluster = '--initial-cluster=s1=http://127.0.0.1:65001,s2=http://127.0.0.1:1';
     const joining = [cluster, '--initial-cluster-state=existing'];
     expect(await refusal(join(root, 'two'), joining)).toContain('cannot fetch cluster info from peer urls');

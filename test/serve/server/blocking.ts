@@ -1,4 +1,7 @@
-/** `node tools/run.mjs test/serve/server/blocking.ts`: how long each kind of heavy request keeps a member from anything else. */
+/**
+ * Measures how long each kind of heavy request blocks a member's event loop. Run it with `node tools/run.mjs
+ * test/serve/server/blocking.ts`.
+ */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,13 +9,13 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 
 const valueBytes = 1000;
 const perTxn = 100;
 const mebibyte = 2 ** 20;
 
-/** The longest that nothing else ran while `work` was under way, and how long that took. */
+/** Runs `work` and prints its duration and the longest event loop delay. */
 async function measured(name: string, work: () => Promise<unknown>): Promise<void> {
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
@@ -27,7 +30,7 @@ async function measured(name: string, work: () => Promise<unknown>): Promise<voi
   );
 }
 
-function etcdctl(detcd: DetcdHere, line: string, until: RegExp | number = /$^/): Promise<void> {
+function etcdctl(detcd: InProcessDetcd, line: string, until: RegExp | number = /$^/): Promise<void> {
   const args = [`--endpoints=${detcd.url}`, '--command-timeout=60s', ...line.split(' ')];
   const child = spawn('etcdctl', args, { env: { ...process.env, ETCDCTL_API: '3' } });
   let lines = 0;
@@ -39,7 +42,7 @@ function etcdctl(detcd: DetcdHere, line: string, until: RegExp | number = /$^/):
   return new Promise((resolve) => child.once('close', () => resolve()));
 }
 
-async function fill(detcd: DetcdHere, prefix: string, count: number, bytes: number): Promise<void> {
+async function fill(detcd: InProcessDetcd, prefix: string, count: number, bytes: number): Promise<void> {
   const value = fromText('v'.repeat(bytes));
   for (let at = 0; at < count; at += perTxn) {
     const success = Array.from({ length: perTxn }, (_, i) => ({
@@ -47,12 +50,12 @@ async function fill(detcd: DetcdHere, prefix: string, count: number, bytes: numb
       put: { key: fromText(`${prefix}/${String(at + i).padStart(8, '0')}`), value },
     }));
     const request = { kind: 'txn', txn: { compare: [], success, failure: [] } } as ClientRequest;
-    const answer = await detcd.served.host.request(request, undefined);
-    if (answer.kind === 'error') throw new Error(answer.message);
+    const response = await detcd.served.host.request(request, undefined);
+    if (response.kind === 'error') throw new Error(response.message);
   }
 }
 
-async function putEach(detcd: DetcdHere, count: number): Promise<void> {
+async function putEach(detcd: InProcessDetcd, count: number): Promise<void> {
   const batch = 500;
   for (let at = 0; at < count; at += batch)
     await Promise.all(
@@ -69,7 +72,7 @@ async function main(): Promise<void> {
   const root = scratchDirectory();
   const directory = join(root, 'data');
   try {
-    let detcd = await DetcdHere.start({ directory });
+    let detcd = await InProcessDetcd.start({ directory });
     await measured('new password', () => etcdctl(detcd, 'user add ann:secret'));
     await measured('nothing (etcdctl version)', () => etcdctl(detcd, 'version'));
     await measured('100,000 puts', () => putEach(detcd, 100_000));
@@ -87,7 +90,7 @@ async function main(): Promise<void> {
     await detcd.stop();
     const { sizeBytes } = { sizeBytes: detcd.served.host.state?.backend.sizeBytes ?? 0 };
     await measured(`boot with ${(sizeBytes / mebibyte).toFixed(0)} MiB`, async () => {
-      detcd = await DetcdHere.start({ directory });
+      detcd = await InProcessDetcd.start({ directory });
     });
     await detcd.stop();
   } finally {

@@ -1,9 +1,12 @@
-/** Certificates for tests of TLS: an authority, and who it vouches for. */
+/** Generates a CA and certificates for TLS tests. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { generate } from 'selfsigned';
 
-/** Writes `ca.pem`, and `NAME.pem` and `NAME.key` with that common name for 127.0.0.1, each for servers and clients. */
+/**
+ * Writes `ca.pem`, plus `NAME.pem` and `NAME.key` for each name. Each certificate has NAME as its common name
+ * and is valid for 127.0.0.1 as a server or a client.
+ */
 export async function makeCertificates(directory: string, names: readonly string[]): Promise<void> {
   const file = (name: string): string => join(directory, name);
   const authority = await generate([{ name: 'commonName', value: 'authority' }], {

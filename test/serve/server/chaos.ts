@@ -13,7 +13,7 @@ const clients = 6;
 const pausedMs = 2500;
 const calmMs = 500;
 
-/** What is done to the leader, again and again, until the member serves again. */
+/** Injects a fault into the leader and resolves once that member serves again. */
 export type Fault = (cluster: Cluster, leader: ClusterMember) => Promise<void>;
 
 export const killed: Fault = async (cluster, leader) => {
@@ -36,8 +36,8 @@ export interface ChaosFacts {
 }
 
 /**
- * Three members under load, whose leader is treated so for a while: what the clients saw must be linearizable, what was
- * acknowledged must be there, and the members must end with the same data.
+ * Runs three members under load and repeatedly injects `fault` into the leader. Throws unless the history is
+ * linearizable, every acknowledged write is present and all members end with the same data.
  */
 export async function survives(
   fault: Fault,
@@ -64,16 +64,16 @@ export async function survives(
 }
 
 async function keysOnce(member: ClusterMember): Promise<ReadonlySet<string>> {
-  const answer = await member.call('kv/range', {
+  const response = await member.call('kv/range', {
     key: btoa('once/'),
     range_end: btoa('once0'),
     keys_only: true,
   });
-  const pairs = (answer['kvs'] ?? []) as readonly { readonly key: string }[];
+  const pairs = (response['kvs'] ?? []) as readonly { readonly key: string }[];
   return new Set(pairs.map(({ key }) => atob(key)));
 }
 
-/** The project's own judge, as a person would ask it; throws if it finds fault. */
+/** Runs `detcd check` on the history. Throws if it finds a violation. */
 function check(lines: readonly string[]): string {
   const directory = mkdtempSync(join(tmpdir(), 'detcd-history-'));
   try {

@@ -1,19 +1,19 @@
 import { Etcd3, EtcdLockFailedError } from 'etcd3';
 import { afterEach, describe, expect, it } from 'vitest';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 
-/** Its Isolation.Serializable, an enum that is no value at run time. */
+/** etcd3's Isolation.Serializable, a const enum with no runtime value. */
 const serializable = 1;
 
-/** The npm client etcd3: a program that knows nothing of us. */
-describe('the client etcd3', () => {
+/** Checks compatibility with an independent third-party client. */
+describe('the npm client etcd3', () => {
   const open: (() => Promise<unknown> | void)[] = [];
   afterEach(async () => {
     for (const close of open.splice(0).reverse()) await close();
   });
 
-  async function started(args: readonly string[] = []): Promise<DetcdHere> {
-    const detcd = await DetcdHere.start({ args: ['--bcrypt-cost=4', ...args] });
+  async function started(args: readonly string[] = []): Promise<InProcessDetcd> {
+    const detcd = await InProcessDetcd.start({ args: ['--bcrypt-cost=4', ...args] });
     open.push(() => detcd.end());
     return detcd;
   }
@@ -38,8 +38,8 @@ describe('the client etcd3', () => {
     expect(swapped.succeeded).toBe(true);
   });
 
-  it('watches on over a restart of the member', async () => {
-    const first = await DetcdHere.start({ args: ['--bcrypt-cost=4'] });
+  it('keeps watching across a restart of the member', async () => {
+    const first = await InProcessDetcd.start({ args: ['--bcrypt-cost=4'] });
     const { port, directory } = first;
     const client = clientOf(first.url);
     const seen: string[] = [];
@@ -48,7 +48,7 @@ describe('the client etcd3', () => {
     await client.put('w/1').value('before');
     while (seen.length < 1) await new Promise((resolve) => setTimeout(resolve, 10));
     await first.stop();
-    const second = await DetcdHere.start({ directory, port, args: ['--bcrypt-cost=4'] });
+    const second = await InProcessDetcd.start({ directory, port, args: ['--bcrypt-cost=4'] });
     open.push(async () => {
       await second.end();
       await first.end();
@@ -61,7 +61,7 @@ describe('the client etcd3', () => {
     await watcher.cancel();
   });
 
-  it('keeps a lease, and lets it go', async () => {
+  it('keeps a lease alive and revokes it', async () => {
     const client = clientOf((await started()).url);
     const lease = client.lease(2);
     await lease.put('leased').value('x');
@@ -97,7 +97,7 @@ describe('the client etcd3', () => {
     await observer.cancel();
   });
 
-  it('signs in', async () => {
+  it('authenticates', async () => {
     const { url } = await started();
     const admin = clientOf(url);
     const root = await admin.role('root').create();
@@ -118,12 +118,12 @@ describe('the client etcd3', () => {
     expect(await ann.get('open/x').string()).toBe('1');
   });
 
-  it('transfers in transactions that nobody loses', async () => {
+  it('loses no updates in concurrent STM transfers', async () => {
     const { url } = await started();
     const client = clientOf(url);
     await client.put('from').value('100');
     await client.put('to').value('0');
-    // Its other levels find a conflict with themselves, against a real etcd, too.
+    // etcd3's other isolation levels conflict with themselves, even against a real etcd.
     const transfer = (): Promise<unknown> =>
       client.stm({ retries: 100, isolation: serializable }).transact(async (tx) => {
         const [from, to] = [Number(await tx.get('from')), Number(await tx.get('to'))];

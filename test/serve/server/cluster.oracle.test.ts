@@ -15,7 +15,7 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
           'm3',
         ]);
       }
-      // Whoever leads, two of the three have to ask it.
+      // Two of the three members must forward these calls to the leader.
       const lease = (/lease (\S+)/.exec(first.ctl('lease', 'grant', '100')) ?? [])[1] as string;
       second.ctl('put', `--lease=${lease}`, 'leased', 'x');
       for (const member of cluster.members) {
@@ -33,7 +33,7 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
       await reconfigure(first, 'add', 'learner', '--learner', `--peer-urls=${learner.peerUrl}`);
       learner.start(cluster.initialCluster, 'existing');
       await eventually(
-        'the learner knows itself',
+        'the learner has a leader',
         async () => (await learner.status()).leader !== '0' || null,
       );
       const { id } = await learner.status();
@@ -48,14 +48,14 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
       first.signal('SIGTERM');
       expect(await first.ended()).toBe(0);
       expect(first.log).not.toContain('    at ');
-      await eventually('a write of the others', () => Promise.resolve(second.ctl('put', 'without', 'first')));
+      await eventually('a write to the remaining members', () => Promise.resolve(second.ctl('put', 'without', 'first')));
       cluster.restart(first);
       await first.isReady();
       await cluster.agreedHash();
     });
   });
 
-  it('tells who can not join why, in etcd’s words', async () => {
+  it('reports why a member cannot join, with etcd’s messages', async () => {
     await withCluster(['detcd'], {}, async (cluster) => {
       const [only] = cluster.members as [ClusterMember];
       const attempt = async (initial: string, state: 'new' | 'existing', member: ClusterMember) => {
@@ -63,17 +63,17 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
         expect(await member.ended()).toBe(2);
         return member.log;
       };
-      const stranger = await cluster.plan('detcd');
+      const outsider = await cluster.plan('detcd');
       const initial = cluster.initialCluster;
-      expect(await attempt(initial, 'existing', stranger)).toContain(
+      expect(await attempt(initial, 'existing', outsider)).toContain(
         'error validating peerURLs: member count is unequal',
       );
       only.ctl('member', 'add', 'm2', '--peer-urls=http://127.0.0.1:1');
-      expect(await attempt(initial, 'existing', stranger)).toContain(
+      expect(await attempt(initial, 'existing', outsider)).toContain(
         'error validating peerURLs: unmatched member while checking PeerURLs',
       );
-      const nowhere = `${stranger.name}=${stranger.peerUrl},m9=http://127.0.0.1:1`;
-      expect(await attempt(nowhere, 'existing', stranger)).toContain(
+      const nowhere = `${outsider.name}=${outsider.peerUrl},m9=http://127.0.0.1:1`;
+      expect(await attempt(nowhere, 'existing', outsider)).toContain(
         'cannot fetch cluster info from peer urls',
       );
     });
@@ -88,10 +88,10 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
       expect(await third.ended()).toBe(2);
       expect(third.log).toMatch(/member [0-9a-f]+ has already been bootstrapped/);
       cluster.forget(third);
-      const stranger = await cluster.plan('detcd', ['--initial-cluster-token=another']);
-      stranger.start(cluster.initialCluster, 'new');
+      const outsider = await cluster.plan('detcd', ['--initial-cluster-token=another']);
+      outsider.start(cluster.initialCluster, 'new');
       await eventually('refused', () =>
-        Promise.resolve(stranger.log.includes('cluster ID mismatch') || null),
+        Promise.resolve(outsider.log.includes('cluster ID mismatch') || null),
       );
     });
   });

@@ -1,4 +1,4 @@
-/** Members in processes of their own, of detcd and of a real etcd, on loopback: a cluster as a person would start it. */
+/** Runs a cluster of detcd and etcd processes on loopback. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,20 +14,23 @@ export type Program = 'detcd' | 'etcd';
 
 export interface ClusterOptions {
   readonly args?: readonly string[];
-  /** Of peer addresses. */
+  /** The scheme of the peer URLs. */
   readonly scheme?: 'http' | 'https';
-  /** Members take the ports from here on, two each, so that ids, which are made from addresses, are the same again. Absent: any. */
+  /**
+   * Assigns two consecutive ports per member from here on, which makes member ids reproducible. Default: any
+   * free ports.
+   */
   readonly firstPort?: number;
-  /** Beside this process's own. */
+  /** Added to this process's environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export async function eventually<Result>(what: string, look: () => Promise<Result | null>): Promise<Result> {
+export async function eventually<Result>(what: string, probe: () => Promise<Result | null>): Promise<Result> {
   const deadline = Date.now() + stepMsMax;
   let failure: unknown = null;
   for (;;) {
     try {
-      const found = await look();
+      const found = await probe();
       if (found !== null) return found;
     } catch (error) {
       failure = error;
@@ -95,7 +98,7 @@ export class ClusterMember {
     this.child?.kill(signal);
   }
 
-  /** Its exit code when it is gone; null if a signal ended it. */
+  /** Waits for the process to exit and returns its exit code, or null if a signal killed it. */
   async ended(): Promise<number | null> {
     const { child } = this;
     if (child === null) return null;
@@ -112,7 +115,7 @@ export class ClusterMember {
     await this.ended();
   }
 
-  /** One call of the JSON gateway; rejects with what went wrong. */
+  /** Calls the JSON gateway. Rejects with the response body on an error. */
   async call(method: string, body: unknown, timeoutMs = 8000): Promise<Readonly<Record<string, unknown>>> {
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await fetch(`${this.url}/v3/${method}`, {
@@ -137,16 +140,19 @@ export class ClusterMember {
     return etcdctl(`--endpoints=${this.url}`, ...args);
   }
 
-  /** Its id in hex, and its leader's. */
+  /** Returns the member's id and its leader's id, in hex. */
   async status(): Promise<{ readonly id: string; readonly leader: string }> {
-    const answer = await this.call('maintenance/status', {}, 2000);
-    const header = answer['header'] as { readonly member_id: string };
+    const reply = await this.call('maintenance/status', {}, 2000);
+    const header = reply['header'] as { readonly member_id: string };
     const hex = (text: unknown): string => BigInt(typeof text === 'string' ? text : 0).toString(16);
-    return { id: hex(header.member_id), leader: hex(answer['leader']) };
+    return { id: hex(header.member_id), leader: hex(reply['leader']) };
   }
 }
 
-/** A change of the membership, as soon as all members have been connected for five seconds, which etcd asks for. */
+/**
+ * Retries a membership change until it succeeds. etcd requires that all members have been connected for five
+ * seconds.
+ */
 export async function reconfigure(via: ClusterMember, ...args: readonly string[]): Promise<void> {
   await eventually(`member ${args.join(' ')}`, () => {
     via.ctl('member', ...args);
@@ -164,7 +170,7 @@ export class Cluster {
     this.options = options;
   }
 
-  /** Starts a new cluster of these; resolves when all serve. */
+  /** Starts a new cluster and resolves when all members are ready. */
   static async begin(programs: readonly Program[], options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     for (const program of programs) await cluster.plan(program);
@@ -179,7 +185,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** A member that does not run yet. */
+  /** Allocates a member without starting it. */
   async plan(program: Program, args: readonly string[] = []): Promise<ClusterMember> {
     const { firstPort } = this.options;
     const [port, peerPort] =
@@ -208,7 +214,7 @@ export class Cluster {
     member.start(this.initialCluster, 'new');
   }
 
-  /** Adds a member to the running cluster and starts it; resolves when it serves. */
+  /** Adds a member to the running cluster, starts it and resolves when it is ready. */
   async join(program: Program, args: readonly string[] = []): Promise<ClusterMember> {
     const via = this.members[0] as ClusterMember;
     const member = await this.plan(program, args);
@@ -218,15 +224,15 @@ export class Cluster {
     return member;
   }
 
-  /** Takes one out of the list that is started with and judged. */
+  /** Excludes a member from --initial-cluster and from later checks. */
   forget(member: ClusterMember): void {
     this.members.splice(this.members.indexOf(member), 1);
   }
 
-  /** The member that leads, as most see it. */
+  /** Waits for a leader that a majority agrees on. */
   leader(): Promise<ClusterMember> {
     return eventually('a leader', async () => {
-      const told = await Promise.all(
+      const statuses = await Promise.all(
         this.members.map((member) =>
           member.status().then(
             ({ id, leader }) => ({ member, id, leader }),
@@ -234,28 +240,28 @@ export class Cluster {
           ),
         ),
       );
-      const found = told.find((one) => one !== null && one.id === one.leader);
-      const followers = told.filter((one) => one?.leader === found?.id);
+      const found = statuses.find((one) => one !== null && one.id === one.leader);
+      const followers = statuses.filter((one) => one?.leader === found?.id);
       return found && followers.length > this.members.length / 2 ? found.member : null;
     });
   }
 
-  /** Resolves with the hash when it is the same on all members at one revision. */
+  /** Waits until all members report the same hash at the same revision, and returns it. */
   agreedHash(): Promise<string> {
     const endpoints = this.members.map(({ url }) => url).join(',');
     return eventually('equal hashes', async () => {
-      const told = JSON.parse(
+      const statuses = JSON.parse(
         etcdctl(`--endpoints=${endpoints}`, 'endpoint', 'hashkv', '-w', 'json'),
       ) as readonly {
         readonly HashKV: { readonly hash: number; readonly header: { readonly revision: number } };
       }[];
-      const hashes = new Set(told.map(({ HashKV }) => `${HashKV.header.revision}: ${HashKV.hash}`));
-      if (told.length !== this.members.length || hashes.size !== 1) throw new Error([...hashes].join(', '));
+      const hashes = new Set(statuses.map(({ HashKV }) => `${HashKV.header.revision}: ${HashKV.hash}`));
+      if (statuses.length !== this.members.length || hashes.size !== 1) throw new Error([...hashes].join(', '));
       return [...hashes][0] as string;
     });
   }
 
-  /** Writes many keys, some at once. */
+  /** Writes `count` keys in concurrent batches. */
   async fill(count: number, prefix: string, via: ClusterMember): Promise<void> {
     const atOnce = 40;
     for (let at = 0; at < count; at += atOnce) {

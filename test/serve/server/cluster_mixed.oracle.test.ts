@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { hasEtcd } from '../../etcd_process.ts';
 import { type ClusterMember, eventually, reconfigure, withCluster } from './cluster.ts';
 
-/** Behind a snapshot etcd 3.4 keeps so many entries, whatever --snapshot-count says. */
+/** etcd 3.4 keeps this many entries before a snapshot, regardless of --snapshot-count. */
 const etcdCatchUpEntries = 5000;
 
 describe.skipIf(!hasEtcd)('a detcd member among members of a real etcd 3.4', () => {
@@ -19,7 +19,8 @@ describe.skipIf(!hasEtcd)('a detcd member among members of a real etcd 3.4', () 
         expect(detcd.log).toContain('applied snapshot at index');
         await cluster.agreedHash();
 
-        // Of four members three must vote for a leader and agree on a write: without the detcd member there are two.
+        // A quorum of four is three, so with one etcd member down, elections and writes need the detcd
+        // member.
         const away = await cluster.leader();
         await away.end();
         const others = cluster.members.filter((member) => member !== away);
@@ -33,7 +34,7 @@ describe.skipIf(!hasEtcd)('a detcd member among members of a real etcd 3.4', () 
           if (leader !== detcd) leader.ctl('move-leader', id);
           return leader === detcd ? true : null;
         });
-        // More than the leader keeps in its log: who was away needs its snapshot.
+        // Write more than the leader keeps in its log, so that the stopped member needs a snapshot.
         await cluster.fill(600, 'led/', other);
         cluster.restart(away);
         await away.isReady();

@@ -9,7 +9,7 @@ import { type ClusterMember, withCluster } from './cluster.ts';
 const root = scratchDirectory();
 const file = (name: string): string => join(root, name);
 
-/** An authority and a certificate of it that serves and dials. */
+/** Generates a CA and one certificate for both serving and dialing. */
 async function makeCertificates(): Promise<void> {
   const authority = await generate([{ name: 'commonName', value: 'authority' }], {
     keyType: 'ec',
@@ -43,12 +43,12 @@ function statusWithoutCertificate(url: string): Promise<string> {
   });
 }
 
-describe.skipIf(!hasEtcd)('members that speak TLS with each other', () => {
+describe.skipIf(!hasEtcd)('peer TLS', () => {
   beforeAll(makeCertificates);
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
   it.each([[['detcd', 'detcd', 'detcd']], [['detcd', 'etcd', 'detcd']]] as const)(
-    'certificates that %s make themselves',
+    'works with self-signed certificates between %s',
     async (programs) => {
       await withCluster(programs, { args: ['--peer-auto-tls'], scheme: 'https' }, async (cluster) => {
         for (const member of cluster.members) expect(member.ctl('put', member.name, 'here')).toBe('OK\n');
@@ -57,7 +57,7 @@ describe.skipIf(!hasEtcd)('members that speak TLS with each other', () => {
     },
   );
 
-  it('given certificates, asked of both ends', async () => {
+  it('works with mutual authentication and rejects clients without a certificate', async () => {
     const args = [
       `--peer-cert-file=${file('peer.pem')}`,
       `--peer-key-file=${file('peer.key')}`,

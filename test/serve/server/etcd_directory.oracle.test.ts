@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 import { runEtcdctl } from './etcdctl.ts';
 
 async function ctl(url: string, line: string): Promise<string> {
@@ -11,7 +11,7 @@ async function ctl(url: string, line: string): Promise<string> {
   return out;
 }
 
-/** Everything that can be told of what is stored. */
+/** Returns the server's observable state. */
 async function seen(url: string): Promise<readonly string[]> {
   const lines = [
     'get a --prefix -w json',
@@ -23,15 +23,15 @@ async function seen(url: string): Promise<readonly string[]> {
   const texts: string[] = [];
   for (const line of lines) {
     const out = await ctl(url, line);
-    // Leases stand in the order in which they end, which begins anew with the program.
+    // Leases are listed by expiry, which resets on restart, so sort them.
     const ordered = line === 'lease list' ? out.split('\n').toSorted().join('\n') : out;
     texts.push(ordered.replaceAll(url, 'URL').replace(/"(?:raft_term|Endpoint)":[^,}]*/g, ''));
   }
   return texts;
 }
 
-describe.runIf(hasEtcd)('one data directory, two programs', () => {
-  it('is served by etcd, detcd, etcd and detcd in turn, and nothing is lost', async () => {
+describe.runIf(hasEtcd)('a data directory shared by etcd and detcd', () => {
+  it('loses nothing when etcd and detcd serve it alternately', async () => {
     const root = scratchDirectory();
     const directory = join(root, 'data');
     let last: readonly string[] | null = null;
@@ -40,11 +40,11 @@ describe.runIf(hasEtcd)('one data directory, two programs', () => {
         const server =
           turn % 2 === 0
             ? await EtcdProcess.start({ directory, args: ['--enable-v2', '--snapshot-count=20'] })
-            : await DetcdHere.start({ directory, args: ['--enable-v2', '--snapshot-count=20'] });
+            : await InProcessDetcd.start({ directory, args: ['--enable-v2', '--snapshot-count=20'] });
         const { url } = server;
         if (last !== null) {
           const now = await seen(url);
-          // The member says where it is now, which is elsewhere.
+          // The member's URL changes with each start.
           expect(now.map((text) => text.replace(/http:\/\/127\.0\.0\.1:\d+/g, 'PEER'))).toEqual(last);
           const v2 = await (await fetch(`${url}/v2/keys/t${turn - 1}`)).json();
           expect(v2).toMatchObject({ node: { value: String(turn - 1) } });
@@ -64,12 +64,12 @@ describe.runIf(hasEtcd)('one data directory, two programs', () => {
     }
   });
 
-  it.each(['etcd', 'detcd'] as const)('knows a password that %s hashed', async (first) => {
+  it.each(['etcd', 'detcd'] as const)('accepts a password that %s hashed', async (first) => {
     const root = scratchDirectory();
     const directory = join(root, 'data');
     const args = ['--bcrypt-cost=4'];
-    const start = (which: 'etcd' | 'detcd'): Promise<EtcdProcess | DetcdHere> =>
-      which === 'etcd' ? EtcdProcess.start({ directory, args }) : DetcdHere.start({ directory, args });
+    const start = (which: 'etcd' | 'detcd'): Promise<EtcdProcess | InProcessDetcd> =>
+      which === 'etcd' ? EtcdProcess.start({ directory, args }) : InProcessDetcd.start({ directory, args });
     try {
       const one = await start(first);
       for (const line of [

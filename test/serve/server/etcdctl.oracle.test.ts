@@ -3,18 +3,18 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere } from './detcd_here.ts';
-import { type Ran, runEtcdctl, runMeanwhile } from './etcdctl.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
+import { type CommandResult, runEtcdctl, runMeanwhile } from './etcdctl.ts';
 import { sequences, type Step } from './sequences.ts';
 
-/** A server and what its last steps gave it. */
+/** A server, with the ids of its most recently created lease and member. */
 interface Side {
   readonly url: string;
   lease: string;
   member: string;
 }
 
-/** Ids, times, sizes and addresses are a server's own; everything else must be equal. */
+/** Masks ids, times, sizes and addresses, which differ between servers. */
 function normalise(text: string, { url, lease, member }: Side): string {
   const own = text
     .replaceAll(url, 'URL')
@@ -26,7 +26,7 @@ function normalise(text: string, { url, lease, member }: Side): string {
       .replace(/("?(?:cluster_id|member_id|ID|leader|dbSize|dbSizeInUse|Lease|lease)"? ?: ?)\d+/g, '$1N')
       .replace(/("(?:ClusterID|MemberID|ID|Leader|DBSize|DBSizeInUse)" : )[0-9a-f]+/g, '$1N')
       .replace(/\b[0-9a-f]{13,16}\b/g, 'HEX')
-      // A look at /health is an entry of the log there, and none here.
+      // A /health request adds a log entry in etcd but not in detcd.
       .replace(/(true, false, 2), \d+, \d+,/g, '$1, I, I,')
       .replace(/("?raft(?:Applied)?Index"?:|"Raft(?:Applied)?Index" : )\d+/g, '$1I')
       .replace(/took = [\d.]+\S+/g, 'took')
@@ -34,7 +34,8 @@ function normalise(text: string, { url, lease, member }: Side): string {
       .replace(/\d+(\.\d+)? [kM]B/g, 'SIZE')
       .replace(/http:\/\/127\.0\.0\.1:(?:1|\d{4,5})\b/g, 'PEER')
       .replace(/client-[0-9a-f-]{36}/g, 'CLIENT')
-      // A new member's id is made of its URLs and the second: within one second it is the id that exists already.
+      // A new member's id derives from its URLs and the current second. Within one second, the duplicate id
+      // is reported instead of the duplicate URL.
       .replace(/member ID already exist\b|Peer URLs already exists/g, 'already exists')
       .replace(/"ts":"?[^,]+/g, 'TS')
       // A Go map has no order.
@@ -43,11 +44,11 @@ function normalise(text: string, { url, lease, member }: Side): string {
 }
 
 function inOrder(text: string): string {
-  const words = text.replace(/-{3,}/g, '').split(/[\s,|"{}[\]]+/);
-  return words.toSorted(compareStrings).join('\n');
+  const tokens = text.replace(/-{3,}/g, '').split(/[\s,|"{}[\]]+/);
+  return tokens.toSorted(compareStrings).join('\n');
 }
 
-async function take(side: Side, { args, input }: Step): Promise<Ran> {
+async function take(side: Side, { args, input }: Step): Promise<CommandResult> {
   const filled = args.map((word) => word.replace('$LEASE', side.lease).replace('$MEMBER', side.member));
   const ran = await runEtcdctl([`--endpoints=${side.url}`, ...filled], input === undefined ? {} : { input });
   if (args[0] === 'lease' && args[1] === 'grant')
@@ -59,14 +60,14 @@ async function take(side: Side, { args, input }: Step): Promise<Ran> {
 
 describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
   let etcd: EtcdProcess;
-  let detcd: DetcdHere;
+  let detcd: InProcessDetcd;
   let there: Side;
   let here: Side;
   const scratch = scratchDirectory();
 
   beforeAll(async () => {
     etcd = await EtcdProcess.start({ args: ['--bcrypt-cost=4'] });
-    detcd = await DetcdHere.start({ args: ['--bcrypt-cost=4'] });
+    detcd = await InProcessDetcd.start({ args: ['--bcrypt-cost=4'] });
     there = { url: etcd.url, lease: 'no lease', member: 'no member' };
     here = { url: detcd.url, lease: 'no lease', member: 'no member' };
     mkdirSync(scratch, { recursive: true });
@@ -82,16 +83,16 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
     it(name, async () => {
       for (const step of steps) {
         const [expected, found] = await Promise.all([take(there, step), take(here, step)]);
-        const words = step.args.join(' ');
-        const [ours, theirs] = [shown(found, here), shown(expected, there)];
-        // Members stand in the order of their ids, which are each server's own.
+        const tokens = step.args.join(' ');
+        const [ours, theirs] = [formatResult(found, here), formatResult(expected, there)];
+        // Members are sorted by id, and ids differ between the servers.
         const ordered = (text: string): string => (name === 'members' ? inOrder(text) : text);
-        expect(`${words}\n${ordered(ours)}`).toBe(`${words}\n${ordered(theirs)}`);
+        expect(`${tokens}\n${ordered(ours)}`).toBe(`${tokens}\n${ordered(theirs)}`);
       }
     });
   }
 
-  const shown = ({ status, out, err }: Ran, side: Side): string =>
+  const formatResult = ({ status, out, err }: CommandResult, side: Side): string =>
     normalise(`${status}\n${out}\n${err}`, side);
 
   async function both(work: (side: Side) => Promise<string>): Promise<readonly [string, string]> {
@@ -100,9 +101,10 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
   }
 
   it('watches', async () => {
-    const told = await both(async (side) => {
+    const outputs = await both(async (side) => {
       const at = `--endpoints=${side.url}`;
-      // A watch says nothing when it begins, so it begins in the past: its first event shows that it is there.
+      // A watch prints nothing when it starts. Start it in the past, so that its first event shows that it is
+      // running.
       const { header } = JSON.parse((await runEtcdctl([at, 'put', 'w/1', 'a', '-w', 'json'])).out);
       return runMeanwhile(
         [at, 'watch', '--prefix', 'w/', '--prev-kv', `--rev=${header.revision}`, '-w', 'fields'],
@@ -114,10 +116,10 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         'DELETE',
       );
     });
-    expect(told[1]).toBe(told[0]);
-    // This one ends by itself.
+    expect(outputs[1]).toBe(outputs[0]);
+    // A watch on a compacted revision exits by itself.
     const compacted = await both(async (side) =>
-      shown(await runEtcdctl([`--endpoints=${side.url}`, 'watch', 'foo', '--rev=2']), side),
+      formatResult(await runEtcdctl([`--endpoints=${side.url}`, 'watch', 'foo', '--rev=2']), side),
     );
     expect(compacted[0]).toContain('compacted');
     expect(compacted[1]).toBe(compacted[0]);
@@ -154,8 +156,8 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
     expect(elected[1].replace(/e\/\w+/, '')).toBe(elected[0].replace(/e\/\w+/, ''));
   });
 
-  it('saves a snapshot that is restored', async () => {
-    const told = await both(async (side) => {
+  it('saves a snapshot that can be restored', async () => {
+    const outputs = await both(async (side) => {
       const file = join(scratch, side === there ? 'there.db' : 'here.db');
       const saved = await runEtcdctl([`--endpoints=${side.url}`, 'snapshot', 'save', file]);
       expect(saved.status, saved.err).toBe(0);
@@ -167,11 +169,11 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
       expect(restored.status, restored.err).toBe(0);
       return String(status.revision);
     });
-    expect(told[1]).toBe(told[0]);
+    expect(outputs[1]).toBe(outputs[0]);
   });
 
   it('mirrors', async () => {
-    const target = await DetcdHere.start();
+    const target = await InProcessDetcd.start();
     try {
       const at = `--endpoints=${here.url}`;
       await runEtcdctl([at, 'put', 'm/1', 'x']);

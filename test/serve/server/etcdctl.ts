@@ -1,10 +1,10 @@
-/** Runs the real etcdctl beside this process's event loop, which may be serving it. */
+/** Runs the real etcdctl asynchronously, because this process may be the server. */
 import { execFile, spawn } from 'node:child_process';
 
-/** Only against a command that hangs: a load check takes a busy machine half a minute. */
+/** Only a guard against hangs. A load check can take 30 s on a busy machine. */
 const timeoutMs = 110_000;
 
-export interface Ran {
+export interface CommandResult {
   readonly status: number;
   readonly out: string;
   readonly err: string;
@@ -16,19 +16,22 @@ export interface CtlOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export function runEtcdctl(args: readonly string[], options: CtlOptions = {}): Promise<Ran> {
+export function runEtcdctl(args: readonly string[], options: CtlOptions = {}): Promise<CommandResult> {
   const env = { ...process.env, ETCDCTL_API: options.api ?? '3', ...options.env };
   return new Promise((resolve) => {
     const child = execFile('etcdctl', [...args], { env, timeout: timeoutMs }, (error, out, err) => {
       resolve({ status: error === null ? 0 : Number(error.code ?? -1), out, err });
     });
-    // It may end without reading.
+    // etcdctl may exit without reading stdin.
     child.stdin?.on('error', () => undefined);
     child.stdin?.end(options.input ?? '');
   });
 }
 
-/** Starts a command that goes on until it is ended; `during` runs when it has printed `begun`. */
+/**
+ * Starts a long-running command, runs `during` once it prints `begun`, and interrupts it once it prints
+ * `until`. Returns its output.
+ */
 export async function runMeanwhile(
   args: readonly string[],
   begun: string | null,
@@ -56,7 +59,7 @@ export async function runMeanwhile(
     else await printed(begun);
     await during();
     await printed(until);
-    // What is printed of one answer is many writes: an interrupt would cut them anywhere.
+    // One response is printed in many writes, so wait for the output to settle before interrupting.
     for (let length = -1; length < out.length;) {
       length = out.length;
       await new Promise((resolve) => setTimeout(resolve, 200));

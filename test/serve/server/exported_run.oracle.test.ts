@@ -1,10 +1,10 @@
-/** From a simulation into the real world and back, by the command line, as a person would. */
+/** Moves data directories between simulations and real servers through the CLI. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { hasEtcd, scratchDirectory, withEtcd } from '../../etcd_process.ts';
-import { flagsOf } from './detcd_here.ts';
+import { flagsOf } from './in_process_detcd.ts';
 import { runEtcdctl } from './etcdctl.ts';
 import { ServeProcess } from './serve_process.ts';
 import { freePort } from '../../free_port.ts';
@@ -21,9 +21,9 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
 
   async function etcdctl(url: string, line: string): Promise<string> {
     const { status, out, err } = await runEtcdctl([`--endpoints=${url}`, ...line.split(' ')]);
-    // `snapshot save` logs.
-    const told = err.split('\n').filter((text) => !text.startsWith('{') && text !== '');
-    expect({ line, status, told }).toEqual({ line, status: 0, told: [] });
+    // Ignore the JSON log lines of `snapshot save`.
+    const errorLines = err.split('\n').filter((text) => !text.startsWith('{') && text !== '');
+    expect({ line, status, errorLines }).toEqual({ line, status: 0, errorLines: [] });
     return out;
   }
 
@@ -44,7 +44,7 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
   }
 
   const everything = (url: string): Promise<string> => etcdctl(url, 'get  --prefix -w fields');
-  /** Without what belongs to the answer: who gave it, and when. */
+  /** Strips the response header fields. */
   const pairs = (text: string): string => text.replace(/^"(ClusterID|MemberID|RaftTerm|Revision)".*\n/gm, '');
 
   it('is exported at its end, served by detcd serve as by etcd, and read by etcdctl', async () => {
@@ -58,14 +58,14 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
     expect(pairs(here)).toBe(pairs(there));
     expect(here).toContain('"Key" : "detcd-final"');
     expect(here.split('"Key"').length).toBeGreaterThan(4);
-    // It is a member like any other: it takes writes, compacts, gives snapshots.
-    const again = await serving('n1', [], async (url) => {
+    // The exported member accepts writes, defragments and serves snapshots.
+    const afterRestart = await serving('n1', [], async (url) => {
       await etcdctl(url, 'put after 1');
       await etcdctl(url, 'defrag');
       await etcdctl(url, `snapshot save ${join(folder, 'after.db')}`);
       return etcdctl(url, 'get after');
     });
-    expect(again).toBe('after\n1\n');
+    expect(afterRestart).toBe('after\n1\n');
   });
 
   it('is imported into a scenario, which changes nothing in it, and exported again', async () => {

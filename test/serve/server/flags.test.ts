@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../core/serve/config/errors.ts';
-import { flagsOfEtcdOnly, flagSpecs, parseDuration, readFlags } from '../../../core/serve/config/flags.ts';
+import { unsupportedEtcdFlags, flagSpecs, parseDuration, readFlags } from '../../../core/serve/config/flags.ts';
 import { type ServeConfig, serveConfigOf } from '../../../core/serve/config/serve_config.ts';
 
 function configOf(args: readonly string[], environment: Readonly<Record<string, string>> = {}): ServeConfig {
@@ -21,7 +21,7 @@ const client = 'http://127.0.0.1:23790';
 const both = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`];
 
 describe('flags of serve', () => {
-  it('have the standard values of etcd', () => {
+  it('have etcd’s defaults', () => {
     const config = configOf([]);
     expect(config).toMatchObject({
       name: 'default',
@@ -39,7 +39,7 @@ describe('flags of serve', () => {
     });
   });
 
-  it('are read in all of Go’s forms, the later over the earlier', () => {
+  it('accept all of Go’s flag syntaxes, and the last value wins', () => {
     const config = configOf(['-name', 'a', '--name=b', '--enable-v2', '--strict-reconfig-check=F', ...both]);
     expect(config).toMatchObject({ name: 'b', enableV2: true, strictReconfiguration: false });
     expect(config.listenClientUrls).toEqual([
@@ -47,7 +47,7 @@ describe('flags of serve', () => {
     ]);
   });
 
-  it('come from the environment, too', () => {
+  it('can be set in the environment', () => {
     const environment = { ETCD_NAME: 'e', ETCD_SNAPSHOT_COUNT: '7', ETCDCTL_API: '3', ETCD_DATA_DIR: '' };
     expect(configOf([], environment)).toMatchObject({ name: 'e', snapshotCount: 7, dataDirectory: 'e.etcd' });
     expect(readFlags([], { ETCD_NONSENSE: '1' }).warnings).toEqual([
@@ -68,7 +68,7 @@ describe('flags of serve', () => {
     ]);
   });
 
-  it('say what to keep when nobody compacts', () => {
+  it('configure auto-compaction', () => {
     const modeOf = (...args: string[]): unknown => configOf(args).autoCompaction;
     expect(modeOf('--auto-compaction-retention=2')).toEqual({ mode: 'periodic', ms: 7_200_000 });
     expect(modeOf('--auto-compaction-retention=5m')).toEqual({ mode: 'periodic', ms: 300_000 });
@@ -93,7 +93,7 @@ describe('flags of serve', () => {
 
   it.each([
     [['--nonsense'], 'flag provided but not defined: -nonsense'],
-    [['--discovery=x'], '--discovery is a flag of etcd that detcd does not have'],
+    [['--discovery=x'], '--discovery is an etcd flag that detcd does not support'],
     [['extra'], "'extra' is not a valid flag"],
     [['--name'], 'flag needs an argument: -name'],
     [['--snapshot-count=many'], 'invalid value "many" for flag -snapshot-count: expected a whole number'],
@@ -106,7 +106,7 @@ describe('flags of serve', () => {
     [['--listen-client-urls=http://127.0.0.1'], 'URL address does not have the form "host:port"'],
     [['--listen-client-urls=http://127.0.0.1:1/x'], 'URL must not contain a path'],
     [['--listen-client-urls=http://127.0.0.1:99999'], 'port 99999 is above 65535'],
-    [['--listen-client-urls=unix://a:1'], 'unix sockets are not served'],
+    [['--listen-client-urls=unix://a:1'], 'unix sockets are not supported'],
     [['--listen-client-urls=http://h:1'], 'expected IP in URL for binding (http://h:1)'],
     [[`--listen-client-urls=${client}`], '--advertise-client-urls is required when --listen-client-urls'],
     [['--initial-cluster-state=maybe'], 'expected new or existing'],
@@ -132,8 +132,8 @@ describe('flags of serve', () => {
     expect(refusal(args)).toContain(reason);
   });
 
-  it('are no flag of etcd alone at the same time', () => {
-    expect(flagSpecs.filter(({ name }) => flagsOfEtcdOnly.has(name))).toEqual([]);
+  it('do not overlap with the unsupported etcd flags', () => {
+    expect(flagSpecs.filter(({ name }) => unsupportedEtcdFlags.has(name))).toEqual([]);
   });
 });
 

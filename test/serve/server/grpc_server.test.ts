@@ -6,17 +6,17 @@ import * as fc from 'fast-check';
 import { Registry } from 'prom-client';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Call, codeNames, GrpcServer, served } from '../../../core/serve/endpoints/grpc_server.ts';
-import { GrpcFigures } from '../../../core/serve/endpoints/metrics.ts';
+import { GrpcMetrics } from '../../../core/serve/endpoints/metrics.ts';
 
 type Texts = Call<string, string>;
 
-function framed(bytes: Buffer | string, isPacked = false): Buffer {
-  const prefix = Buffer.from([Number(isPacked), 0, 0, 0, 0]);
+function framed(bytes: Buffer | string, isCompressed = false): Buffer {
+  const prefix = Buffer.from([Number(isCompressed), 0, 0, 0, 0]);
   prefix.writeUInt32BE(bytes.length, 1);
   return Buffer.concat([prefix, Buffer.from(bytes)]);
 }
 
-/** Messages are texts; "?" is none. */
+/** Defines a method whose messages are strings. "?" fails to decode. */
 function method(name: string, requestStream: boolean, begin: (call: Texts) => void) {
   const read = (bytes: Buffer): string => {
     if (String(bytes) === '?') throw new Error('no text');
@@ -28,28 +28,28 @@ function method(name: string, requestStream: boolean, begin: (call: Texts) => vo
   return served({ ...shape, ...codecs, requestDeserialize: read, responseDeserialize: read }, begin);
 }
 
-/** The answers, then the status. */
+/** Returns the responses, followed by the status. */
 async function outcome(stream: ClientHttp2Stream): Promise<string[]> {
   const pieces: Buffer[] = [];
   let status = 'no status';
-  const look = (fields: Record<string, unknown>): void => {
+  const readStatus = (fields: Record<string, unknown>): void => {
     const { 'grpc-status': code, 'grpc-message': message = '' } = fields as Record<string, string>;
     if (code !== undefined) status = `${codeNames[Number(code)]} ${decodeURIComponent(message)}`.trimEnd();
   };
-  stream.on('response', look).on('trailers', look);
+  stream.on('response', readStatus).on('trailers', readStatus);
   stream.on('data', (piece: Buffer) => pieces.push(piece));
   await once(stream, 'end');
-  const answers: string[] = [];
+  const responses: string[] = [];
   for (let rest = Buffer.concat(pieces); rest.length > 0; rest = rest.subarray(5 + rest.readUInt32BE(1)))
-    answers.push(rest.toString('utf8', 5, 5 + rest.readUInt32BE(1)));
-  return [...answers, status];
+    responses.push(rest.toString('utf8', 5, 5 + rest.readUInt32BE(1)));
+  return [...responses, status];
 }
 
 async function started(isExtensive = false) {
   const registry = new Registry();
   const waiting: Texts[] = [];
   const methods = [
-    method('Echo', false, (call) => (call.onRequest = (text) => call.answer(text))),
+    method('Echo', false, (call) => (call.onRequest = (text) => call.respond(text))),
     method('Refuse', false, (call) => (call.onRequest = (message) => call.end({ code: 5, message }))),
     method('Echoes', true, (call) => {
       waiting.push(call);
@@ -57,7 +57,7 @@ async function started(isExtensive = false) {
       call.onRequestsEnded = () => call.end();
     }),
   ];
-  const grpc = new GrpcServer(methods, new GrpcFigures(registry, isExtensive).of, Infinity);
+  const grpc = new GrpcServer(methods, new GrpcMetrics(registry, isExtensive).of, Infinity);
   const server = createServer({ noDelay: true }, (socket) =>
     grpc.accept(socket.on('error', () => undefined)),
   );
@@ -75,51 +75,51 @@ async function started(isExtensive = false) {
       'content-type': 'application/grpc',
       ...more,
     });
-  const ask = (name: string, bytes: Buffer, more?: OutgoingHttpHeaders) =>
+  const invoke = (name: string, bytes: Buffer, more?: OutgoingHttpHeaders) =>
     outcome(open(name, more).end(bytes));
-  return { grpc, client, registry, waiting, open, ask };
+  return { grpc, client, registry, waiting, open, invoke };
 }
 
-describe('a call', () => {
-  it('gets its messages whole and in order, however they are cut', async () => {
+describe('a gRPC call', () => {
+  it('receives its messages intact and in order, however the bytes are split', async () => {
     const { open } = await started();
     const texts = fc.array(fc.stringMatching(/^[a-z]{0,9}$/), { maxLength: 5 });
-    const cuts = fc.infiniteStream(fc.integer({ min: 1, max: 12 }));
-    const property = fc.asyncProperty(texts, cuts, async (sent, sizes) => {
+    const chunkSizes = fc.infiniteStream(fc.integer({ min: 1, max: 12 }));
+    const property = fc.asyncProperty(texts, chunkSizes, async (sent, sizes) => {
       const stream = open('Echoes');
-      const heard = outcome(stream);
+      const received = outcome(stream);
       for (let rest = Buffer.concat(sent.map((text) => framed(text))); rest.length > 0;) {
         const size: number = sizes.next().value;
         await new Promise((resolve) => stream.write(rest.subarray(0, size), resolve));
         rest = rest.subarray(size);
       }
       stream.end();
-      expect(await heard).toEqual([...sent, 'OK']);
+      expect(await received).toEqual([...sent, 'OK']);
     });
     await fc.assert(property, { numRuns: 30 });
   });
 
-  it('takes what is large or packed, and of several requests for one answer the first', async () => {
-    const { ask } = await started();
+  it('accepts large and compressed messages, and uses only the first request of a unary call', async () => {
+    const { invoke } = await started();
     const large = 'x'.repeat(2_000_000);
-    expect(await ask('Echo', framed(large))).toEqual([large, 'OK']);
-    expect(await ask('Echo', framed(gzipSync('a'), true))).toEqual(['a', 'OK']);
-    expect(await ask('Echo', Buffer.concat([framed('a'), framed('b')]))).toEqual(['a', 'OK']);
+    expect(await invoke('Echo', framed(large))).toEqual([large, 'OK']);
+    expect(await invoke('Echo', framed(gzipSync('a'), true))).toEqual(['a', 'OK']);
+    expect(await invoke('Echo', Buffer.concat([framed('a'), framed('b')]))).toEqual(['a', 'OK']);
   });
 
-  it('is refused in the words of Go’s server', async () => {
-    const { ask } = await started();
+  it('is rejected with the same messages as by Go’s server', async () => {
+    const { invoke } = await started();
     const a = framed('a');
     const outcomes = await Promise.all([
-      ask('Nothing', a),
-      ask('Echo', a, { ':path': '/test.T/Echo' }),
-      ask('Echo', a, { 'content-type': 'text/plain' }),
-      ask('Echo', framed('?')),
-      ask('Echo', Buffer.alloc(0)),
-      ask('Echoes', Buffer.concat([a, a.subarray(0, 5)])),
-      ask('Echo', Buffer.from([0, 255, 255, 255, 255])),
-      ask('Echo', framed(gzipSync(Buffer.alloc(3_000_000)), true)),
-      ask('Refuse', framed(Buffer.from(' 100% 任期\n'))),
+      invoke('Nothing', a),
+      invoke('Echo', a, { ':path': '/test.T/Echo' }),
+      invoke('Echo', a, { 'content-type': 'text/plain' }),
+      invoke('Echo', framed('?')),
+      invoke('Echo', Buffer.alloc(0)),
+      invoke('Echoes', Buffer.concat([a, a.subarray(0, 5)])),
+      invoke('Echo', Buffer.from([0, 255, 255, 255, 255])),
+      invoke('Echo', framed(gzipSync(Buffer.alloc(3_000_000)), true)),
+      invoke('Refuse', framed(Buffer.from(' 100% 任期\n'))),
     ]);
     expect(outcomes.map((each) => each.join(', '))).toEqual([
       'Unimplemented unknown method Nothing for service test.S',
@@ -129,12 +129,12 @@ describe('a call', () => {
       'Internal unexpected EOF',
       'a, Internal unexpected EOF',
       'ResourceExhausted grpc: received message larger than max (4294967295 vs. 2097152)',
-      'ResourceExhausted grpc: received message larger than max (unpacked vs. 2097152)',
+      'ResourceExhausted grpc: received message larger than max (decompressed vs. 2097152)',
       'NotFound  100% 任期',
     ]);
   });
 
-  it('ends at its deadline, unless no timer can count so far', async () => {
+  it('ends at its deadline, and ignores a deadline too far away for a timer', async () => {
     const { open } = await started();
     const far = open('Echoes', { 'grpc-timeout': '99999999H' });
     const near = open('Echoes', { 'grpc-timeout': '5m' });
@@ -143,7 +143,7 @@ describe('a call', () => {
   });
 
   it.each([constants.NGHTTP2_CANCEL, constants.NGHTTP2_NO_ERROR])(
-    'ends when the client resets it with code %i, also while it is paused',
+    'ends when the client resets it with code %i, even while paused',
     async (code) => {
       const { open, waiting } = await started();
       const stream = open('Echoes').on('error', () => undefined);
@@ -157,11 +157,11 @@ describe('a call', () => {
         stream.close(code);
       });
       expect(call.isOpen).toBe(false);
-      expect(() => call.answer('c')).not.toThrow();
+      expect(() => call.respond('c')).not.toThrow();
     },
   );
 
-  it('goes on when the server takes no new ones', async () => {
+  it('continues while the server drains', async () => {
     const { grpc, client, open } = await started();
     const stream = open('Echoes');
     stream.write(framed('a'));
@@ -173,12 +173,12 @@ describe('a call', () => {
 });
 
 it.each([false, true])(
-  'figures count what began, how it ended, and messages (times: %s)',
+  'metrics count started calls, status codes and messages (latency histogram: %s)',
   async (isExtensive) => {
-    const { ask, registry } = await started(isExtensive);
-    await ask('Refuse', framed('no'));
-    await ask('Refuse', framed('?'));
-    await ask('Echoes', Buffer.concat([framed('abc'), framed('d')]));
+    const { invoke, registry } = await started(isExtensive);
+    await invoke('Refuse', framed('no'));
+    await invoke('Refuse', framed('?'));
+    await invoke('Echoes', Buffer.concat([framed('abc'), framed('d')]));
     const text = await registry.metrics();
     const unary = 'grpc_method="Refuse",grpc_service="test.S",grpc_type="unary"';
     const stream = 'grpc_method="Echoes",grpc_service="test.S",grpc_type="bidi_stream"';

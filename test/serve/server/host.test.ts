@@ -10,10 +10,10 @@ import {
   firstMemberId,
   readLogOwner,
 } from '../../../core/serve/config/member_config.ts';
-import { mendAuthority } from '../../../core/serve/endpoints/listener.ts';
+import { patchAuthority } from '../../../core/serve/endpoints/listener.ts';
 import { DataLock } from '../../../core/serve/host/data_lock.ts';
 import { ReadOnlyDisk } from '../../../core/serve/host/disk.ts';
-import { AnswerQueue, InputQueue } from '../../../core/serve/host/member_host.ts';
+import { ResponseQueue, InputQueue } from '../../../core/serve/host/member_host.ts';
 import { LineLog, RealClock } from '../../../core/serve/host/ports.ts';
 
 let root = '';
@@ -22,8 +22,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-describe('the queue of inputs', () => {
-  it('handles an input that comes from within another one behind it', () => {
+describe('InputQueue', () => {
+  it('runs a nested input after the current one', () => {
     const queue = new InputQueue();
     const seen: string[] = [];
     queue.put(() => {
@@ -33,7 +33,7 @@ describe('the queue of inputs', () => {
     expect(seen).toEqual(['first', 'second']);
   });
 
-  it('lets others have their turn, and keeps the order', async () => {
+  it('yields to the event loop during a backlog and preserves order', async () => {
     const queue = new InputQueue();
     const seen: number[] = [];
     const busy = (): void => {
@@ -58,7 +58,7 @@ describe('the queue of inputs', () => {
     expect(turns).toBeGreaterThan(2);
   });
 
-  it('goes on behind an input that throws', () => {
+  it('continues after an input throws', () => {
     const queue = new InputQueue();
     const seen: string[] = [];
     expect(() =>
@@ -71,7 +71,7 @@ describe('the queue of inputs', () => {
   });
 });
 
-describe('the queue of answers', () => {
+describe('ResponseQueue', () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
   afterEach(() => void vi.useRealTimers());
 
@@ -84,13 +84,13 @@ describe('the queue of answers', () => {
       range: { kvs: [{ key: 'k', value: 'x'.repeat(bytes) }] },
     }) as unknown as ClientResponse;
 
-  function queueOf(count: number): { queue: AnswerQueue; given: number[] } {
-    const [queue, given] = [new AnswerQueue(), [] as number[]];
+  function queueOf(count: number): { queue: ResponseQueue; given: number[] } {
+    const [queue, given] = [new ResponseQueue(), [] as number[]];
     for (const i of upTo(count)) queue.put(rangeOf(100), () => given.push(i));
     return { queue, given };
   }
 
-  it('gives four at once and four in each turn, in order, and a single one at once again', async () => {
+  it('releases four responses per turn in order, and does not delay once drained', async () => {
     const { queue, given } = queueOf(10);
     for (const count of [4, 8, 10]) {
       expect(given).toEqual(upTo(count));
@@ -100,7 +100,7 @@ describe('the queue of answers', () => {
     expect(given).toEqual(upTo(11));
   });
 
-  it('gives all that have waited long, and no later one', async () => {
+  it('releases all overdue responses but not newer ones', async () => {
     const { queue, given } = queueOf(100);
     vi.advanceTimersByTime(10);
     queue.put(rangeOf(100), () => given.push(100));
@@ -108,32 +108,32 @@ describe('the queue of answers', () => {
     expect(given).toEqual(upTo(100));
   });
 
-  it('keeps no large one: its face may have to refuse it', () => {
+  it('never queues a large response, because the endpoint may have to reject it', () => {
     const { queue, given } = queueOf(10);
     queue.put(rangeOf(5000), () => given.push(10));
     expect(given).toEqual([...upTo(4), 10]);
   });
 
-  it('gives all when the member ends', () => {
+  it('releases everything on flush', () => {
     const { queue, given } = queueOf(100);
     queue.flush();
     expect(given).toEqual(upTo(100));
   });
 });
 
-describe('the clock', () => {
-  it('never goes back, stays below 2^53, and begins elsewhere after a restart', async () => {
+describe('RealClock', () => {
+  it('advances, stays below 2^53 and continues from wall time after a restart', async () => {
     const clock = new RealClock(() => undefined);
     const first = clock.nowNs();
     await new Promise((resolve) => setTimeout(resolve, 2));
     expect(clock.nowNs()).toBeGreaterThan(first + 1_000_000);
     expect(Number.isSafeInteger(clock.nowNs())).toBe(true);
     const later = new RealClock(() => undefined);
-    // The same origin for two at one time: no id of the first comes again in the second.
+    // A new clock continues where the old one is, so clock-based ids are not reused.
     expect(Math.abs(later.nowNs() - clock.nowNs())).toBeLessThan(1_000_000_000);
   });
 
-  it('forgets its timers when it is stopped', async () => {
+  it('cancels its timers when stopped', async () => {
     const tokens: number[] = [];
     const clock = new RealClock((token) => void tokens.push(token));
     clock.armTimer(1, 1_000_000);
@@ -146,8 +146,8 @@ describe('the clock', () => {
   });
 });
 
-describe('the lock of a data directory', () => {
-  it('is had by one at a time, and goes with its holder', () => {
+describe('DataLock', () => {
+  it('is exclusive until released', () => {
     const lock = DataLock.take(root);
     expect(() => DataLock.take(root)).toThrow(`the data directory ${root} is used by another process`);
     lock.release();
@@ -159,12 +159,12 @@ describe('the lock of a data directory', () => {
     writeFileSync(join(root, 'member/snap/db'), '');
     const lock = DataLock.take(root);
     rmSync(join(root, 'member/detcd.lock'));
-    // Whoever does not know our file, such as an etcd.
+    // Simulate a process that ignores our lock file, such as etcd.
     expect(() => DataLock.take(root)).toThrow('member/snap/db');
     lock.release();
   });
 
-  it('outlives nobody: what a process left that is gone does not count', () => {
+  it('ignores a lock file left by a dead process', () => {
     mkdirSync(join(root, 'member'), { recursive: true });
     writeFileSync(join(root, 'member/detcd.lock'), JSON.stringify({ pid: 2 ** 30, started: '1' }));
     DataLock.take(root).release();
@@ -173,31 +173,31 @@ describe('the lock of a data directory', () => {
     });
   });
 
-  it('is refused where nobody may write', () => {
+  it('fails if the directory cannot be created', () => {
     writeFileSync(join(root, 'file'), '');
     expect(() => DataLock.take(join(root, 'file'))).toThrow('cannot access data directory');
   });
 });
 
 describe('ids', () => {
-  it('are those that etcd 3.4 gives the same members', () => {
+  it('match those of etcd 3.4', () => {
     const member = firstMemberId(['http://127.0.0.1:24191'], 'etcd-cluster');
     expect(member.toString(16)).toBe('e079d5351182b5ec');
     expect(clusterIdOf([member]).toString(16)).toBe('6ab6c41f75551da8');
     expect(firstMemberId(['http://localhost:2380'], 'etcd-cluster').toString(16)).toBe('8e9e05c52164694d');
   });
 
-  it('are new ones for a member that is added again', () => {
+  it('differ for a member that is added again', () => {
     const urls = ['http://h:1'];
     expect(addedMemberId(urls, 1_000_000_000n)).not.toBe(addedMemberId(urls, 2_000_000_000n));
     expect(addedMemberId(urls, 1_000_000_000n)).toBe(addedMemberId(urls, 1_999_999_999n));
   });
 
-  it('of a log that lies there are read from it', () => {
+  it('are read from an existing WAL', () => {
     const wal = join(root, 'member/wal');
     mkdirSync(wal, { recursive: true });
     expect(readLogOwner(new ReadOnlyDisk(root))).toBe(null);
-    // As etcd writes it: the checksum's frame, then the metadata's.
+    // The CRC record and the metadata record, as etcd writes them.
     const crc = '04000000000000840804100000000000';
     const metadata = '0e00000000000082080110fcb588d4091a04080510070000';
     writeFileSync(join(wal, '0000000000000000-0000000000000000.wal'), Buffer.from(crc + metadata, 'hex'));
@@ -207,49 +207,49 @@ describe('ids', () => {
   });
 });
 
-describe('the log', () => {
-  it('has lines from its level on, in two forms, with members’ real ids', () => {
+describe('LineLog', () => {
+  it('filters by level, supports both formats and prints 64-bit member ids', () => {
     const lines: string[] = [];
     const ids = new NodeIdTable();
     const local = ids.local(0xfedcba9876543210n);
     const options = { level: 'info', ids, write: (line: string) => void lines.push(line) } as const;
     new LineLog({ ...options, form: 'capnslog' }).line('debug', 'hidden');
     new LineLog({ ...options, form: 'capnslog' }).line('warning', `${local.toString(16)} is here`);
-    new LineLog({ ...options, form: 'zap' }).line('info', 'told');
+    new LineLog({ ...options, form: 'zap' }).line('info', 'logged');
     expect(lines[0]).toMatch(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} W \| fedcba9876543210 is here\n$/);
-    expect(JSON.parse(lines[1] as string)).toMatchObject({ level: 'info', msg: 'told' });
+    expect(JSON.parse(lines[1] as string)).toMatchObject({ level: 'info', msg: 'logged' });
     expect(lines).toHaveLength(2);
   });
 });
 
-describe('an authority that is a URL', () => {
-  /** A HEADERS frame around a block. */
+describe('patchAuthority', () => {
+  /** Wraps a header block in a HEADERS frame. */
   function frame(block: string, flags = 4): Buffer {
     const bytes = Buffer.from(block, 'hex');
     return Buffer.concat([Buffer.from([0, 0, bytes.length, 1, flags, 0, 0, 0, 1]), bytes]);
   }
 
-  it('has no slash afterwards, plain or in Huffman’s code, and nothing else is changed', () => {
+  it('replaces only the slashes, in plain and Huffman-coded values', () => {
     const plain = Buffer.from('http://a:1').toString('hex');
-    const mended = frame(`83864a0a${'00'.repeat(10)}410a${plain}`);
-    mendAuthority(mended);
-    expect(mended.subarray(-10).toString()).toBe('http:--a:1');
+    const patched = frame(`83864a0a${'00'.repeat(10)}410a${plain}`);
+    patchAuthority(patched);
+    expect(patched.subarray(-10).toString()).toBe('http:--a:1');
     // "www.example.com" of RFC 7541, appendix C.4.1: no slash, no change.
     const known = frame('828684418cf1e3c2e5f23a6ba0ab90f4ff');
     const before = known.toString('hex');
-    mendAuthority(known);
+    patchAuthority(known);
     expect(known.toString('hex')).toBe(before);
     // "https://www.example.com" of appendix C.6.1: its two slashes, 011000 each, become dashes, 010110.
     const coded = frame('41919d29ad171863c78f0b97c8e9ae82ae43d3');
-    mendAuthority(coded);
+    patchAuthority(coded);
     expect(coded.subarray(9).toString('hex')).toBe('41919d29ad17165bc78f0b97c8e9ae82ae43d3');
   });
 
-  it('in a broken frame is left alone', () => {
+  it('leaves a malformed frame unchanged', () => {
     for (const block of ['41', '41ff', '41ffffffffffffffff', '40', 'ff']) {
       const bytes = frame(block);
       const before = bytes.toString('hex');
-      mendAuthority(bytes);
+      patchAuthority(bytes);
       expect(bytes.toString('hex')).toBe(before);
     }
   });

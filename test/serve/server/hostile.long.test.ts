@@ -1,4 +1,4 @@
-/** What strangers send to a running member: the built program, as users run it, one process for all cases. After each it still serves. */
+/** Sends hostile input to one process of the built program. The member must still serve after each test. */
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
@@ -12,7 +12,7 @@ import { WideIds } from '../../../core/serve/config/member_config.ts';
 import { headersOf } from '../../../core/serve/peers/dialer.ts';
 import { encodePeerMessage } from '../../../core/serve/peers/streams.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { flagsOf } from './detcd_here.ts';
+import { flagsOf } from './in_process_detcd.ts';
 import { ServeProcess } from './serve_process.ts';
 import { freePort } from '../../free_port.ts';
 
@@ -34,20 +34,20 @@ afterAll(async () => {
   expect(code).toBe(0);
 });
 afterEach(async () => {
-  expect(await ask('POST', '/v3/kv/range', '{"key":"YQ=="}')).toMatch(/^200 /);
+  expect(await send('POST', '/v3/kv/range', '{"key":"YQ=="}')).toMatch(/^200 /);
 });
 
-interface Asked {
+interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly at?: number;
 }
 
-/** Sends a path as it is, which `fetch` would clean. */
-function ask(
+/** Sends a request without normalizing the path, which `fetch` would do. */
+function send(
   method: string,
   path: string,
   body: string | Uint8Array = '',
-  { headers = {}, at = port }: Asked = {},
+  { headers = {}, at = port }: RequestOptions = {},
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const call = httpRequest(
@@ -63,8 +63,8 @@ function ask(
   });
 }
 
-/** Sends bytes as they are, and tells what came back until the other side closed, or nothing more came for the time. */
-function talk(bytes: Uint8Array | string, silenceMs = 100): Promise<Buffer> {
+/** Sends raw bytes and returns everything received until the connection closes or goes idle. */
+function sendRaw(bytes: Uint8Array | string, silenceMs = 100): Promise<Buffer> {
   return new Promise((resolve) => {
     const pieces: Buffer[] = [];
     const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
@@ -76,38 +76,38 @@ function talk(bytes: Uint8Array | string, silenceMs = 100): Promise<Buffer> {
 }
 
 describe('HTTP/1', () => {
-  it('no path leads to what the members keep for themselves', async () => {
+  it('no path reaches the internal v2 keys', async () => {
     for (const path of ['/v2/keys/../0/members', '/v2/keys/..%2f0', '/v2/keys/a/%2E%2e/%2e./0/version']) {
-      expect(await ask('GET', path)).toMatch(/^301 /);
-      expect(await ask('PUT', path, 'value=x')).toMatch(/^301 /);
+      expect(await send('GET', path)).toMatch(/^301 /);
+      expect(await send('PUT', path, 'value=x')).toMatch(/^301 /);
     }
-    expect(await ask('GET', '/v2/0/members')).toMatch(/^404 /);
-    expect(await ask('GET', '/v2/keys/a%FF')).toMatch(/^404 .*Key not found/);
+    expect(await send('GET', '/v2/0/members')).toMatch(/^404 /);
+    expect(await send('GET', '/v2/keys/a%FF')).toMatch(/^404 .*Key not found/);
   });
 
-  it('the cost of a number is linear in its digits', async () => {
+  it('parses numbers in time linear in their length', async () => {
     const digits = '9'.repeat(4_000_000);
     // BigInt would take 13 s for each.
     const startedMs = performance.now();
-    expect(await ask('POST', '/v3/kv/range', `{"key":"YQ==","limit":${digits}}`)).toMatch(/^400 .*limit/);
-    expect(await ask('POST', '/v3/kv/range', `{"key":"YQ==","limit":"${digits}"}`)).toMatch(/^400 .*limit/);
+    expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":${digits}}`)).toMatch(/^400 .*limit/);
+    expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":"${digits}"}`)).toMatch(/^400 .*limit/);
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    expect(await ask('PUT', '/v2/keys/a', `value=1&ttl=${digits}`, { headers })).toMatch(/^400 .*ttl/);
+    expect(await send('PUT', '/v2/keys/a', `value=1&ttl=${digits}`, { headers })).toMatch(/^400 .*ttl/);
     expect(performance.now() - startedMs).toBeLessThan(8000);
   });
 
-  it('a web page of another site changes nothing', async () => {
+  it('a cross-origin web page cannot modify data', async () => {
     const headers = { origin: 'http://evil.example', 'content-type': 'text/plain' };
     const put = '{"key":"YQ==","value":"YQ=="}';
-    expect(await ask('POST', '/v3/kv/put', put, { headers })).toMatch(/^403 .*--cors/);
-    expect(await ask('PUT', '/v2/keys/a', 'value=1', { headers })).toMatch(/^403 /);
-    expect(await ask('OPTIONS', '/v3/kv/put', '', { headers })).toBe('200 ');
-    // Another name for this machine, which the page's owner gave it after the page was loaded.
+    expect(await send('POST', '/v3/kv/put', put, { headers })).toMatch(/^403 .*--cors/);
+    expect(await send('PUT', '/v2/keys/a', 'value=1', { headers })).toMatch(/^403 /);
+    expect(await send('OPTIONS', '/v3/kv/put', '', { headers })).toBe('200 ');
+    // DNS rebinding: the attacker's host name now points to this machine.
     const rebound = { ...headers, host: 'evil.example' };
-    expect(await ask('POST', '/v3/kv/put', put, { headers: rebound })).toMatch(/^403 /);
+    expect(await send('POST', '/v3/kv/put', put, { headers: rebound })).toMatch(/^403 /);
     const socket = { ...headers, upgrade: 'websocket', connection: 'upgrade' };
-    expect(await ask('GET', '/v3/watch', '', { headers: socket })).toMatch(/^403 /);
-    expect(await ask('POST', '/v3/kv/range', '{"key":"YQ=="}')).not.toContain('kvs');
+    expect(await send('GET', '/v3/watch', '', { headers: socket })).toMatch(/^403 /);
+    expect(await send('POST', '/v3/kv/range', '{"key":"YQ=="}')).not.toContain('kvs');
   });
 });
 
@@ -128,7 +128,7 @@ function frame(
   return Buffer.concat([head, body]);
 }
 
-/** HPACK: literal fields that no table keeps. Texts are below 127 bytes. */
+/** Encodes HPACK literal fields without indexing. Strings must be shorter than 127 bytes. */
 function fields(named: Readonly<Record<string, string>>): Buffer {
   const texts = Object.entries(named).flatMap(([name, value]) => [
     Buffer.from([0, name.length]),
@@ -152,7 +152,7 @@ function fieldsOfCall(path: string, more: Readonly<Record<string, string>> = {})
 }
 
 describe('HTTP/2', () => {
-  it('a call that is taken back in the packet in which it comes', async () => {
+  it('survives a call that is reset in the packet that opens it', async () => {
     const cancel = Buffer.from([0, 0, 0, 8]);
     const paths = [
       '/nothing',
@@ -166,12 +166,12 @@ describe('HTTP/2', () => {
         frame('headers', endHeaders, 2 * i + 1, fieldsOfCall(path, { 'content-type': type })),
         frame('reset', 0, 2 * i + 1, cancel),
       ]);
-      await talk(Buffer.concat([opening, ...calls]));
+      await sendRaw(Buffer.concat([opening, ...calls]));
     }
   });
 });
 
-/** A message of gRPC: not packed, its length, its bytes. */
+/** Frames an uncompressed gRPC message. */
 function grpcMessage(hex: string): Buffer {
   const bytes = Buffer.from(hex, 'hex');
   const head = Buffer.alloc(5);
@@ -179,52 +179,52 @@ function grpcMessage(hex: string): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-it('a client that asks for much and reads nothing is refused, and others go on', async () => {
+it('rejects a client that requests large responses without reading them, and keeps serving', async () => {
   const value = Buffer.alloc(1_000_000).toString('base64');
-  expect(await ask('POST', '/v3/kv/put', `{"key":"YmlnIQ==","value":"${value}"}`)).toMatch(/^200 /);
+  expect(await send('POST', '/v3/kv/put', `{"key":"YmlnIQ==","value":"${value}"}`)).toMatch(/^200 /);
   const client = connectHttp2(`http://127.0.0.1:${port}`, { settings: { initialWindowSize: 0 } });
   client.on('error', () => undefined);
   await new Promise((resolve) => client.once('remoteSettings', resolve));
   const outcomes = await Promise.all(
     Array.from({ length: 180 }, (_, i) => {
-      // The same pair, asked for by itself, and by a txn in a txn.
+      // Read the same key directly or through a nested txn.
       const range = '0a0462696721';
-      const [method, asked] = i % 2 === 0 ? ['Range', range] : ['Txn', `120c220a12080a06${range}`];
+      const [method, payload] = i % 2 === 0 ? ['Range', range] : ['Txn', `120c220a12080a06${range}`];
       const headers = {
         ':method': 'POST',
         ':path': `/etcdserverpb.KV/${method}`,
         'content-type': 'application/grpc',
       };
       const stream = client.request({ ...headers, te: 'trailers' });
-      stream.end(grpcMessage(asked));
+      stream.end(grpcMessage(payload));
       return new Promise((resolve) =>
-        stream.once('response', (told) => resolve(told['grpc-status'] ?? 'answered')),
+        stream.once('response', (responseHeaders) => resolve(responseHeaders['grpc-status'] ?? 'served')),
       );
     }),
   );
-  // Not within the last answer's callback: Node.js 20 then frees what it still writes to.
+  // Don't destroy the client inside the last response's callback: Node.js 20 has a use-after-free there.
   await new Promise((resolve) => setImmediate(resolve));
   client.destroy();
-  expect(outcomes.filter((outcome) => outcome === 'answered').length).toBeLessThan(150);
-  expect(new Set(outcomes)).toEqual(new Set(['answered', '8']));
+  expect(outcomes.filter((outcome) => outcome === 'served').length).toBeLessThan(150);
+  expect(new Set(outcomes)).toEqual(new Set(['served', '8']));
 });
 
-describe('the address for other members', () => {
+describe('the peer URL', () => {
   const ids = new WideIds();
-  const stranger = 0xfd422379fda50e48n;
+  const outsider = 0xfd422379fda50e48n;
   let own = 0n;
   let headers: Record<string, string> = {};
 
   beforeAll(async () => {
-    const listed = await ask('GET', '/members', '', { at: peerPort });
+    const listed = await send('GET', '/members', '', { at: peerPort });
     own = BigInt(/"id":(\d+)/.exec(listed)?.[1] ?? 0);
-    const { headers: told } = await fetch(`http://127.0.0.1:${peerPort}/members`);
-    const clusterId = BigInt(`0x${told.get('x-etcd-cluster-id') ?? ''}`);
-    headers = headersOf({ id: ids.local(stranger), clusterId, ids, peerUrls: ['http://127.0.0.1:1'] });
+    const { headers: responseHeaders } = await fetch(`http://127.0.0.1:${peerPort}/members`);
+    const clusterId = BigInt(`0x${responseHeaders.get('x-etcd-cluster-id') ?? ''}`);
+    headers = headersOf({ id: ids.local(outsider), clusterId, ids, peerUrls: ['http://127.0.0.1:1'] });
   });
 
-  it('messages that can’t be true are refused, and told in the log', async () => {
-    const [to, from] = [ids.local(own), ids.local(stranger)];
+  it('rejects and logs invalid Raft messages', async () => {
+    const [to, from] = [ids.local(own), ids.local(outsider)];
     const { app, appResp, heartbeat, prop, timeoutNow } = MessageType;
     const entry = { term: 1, index: 2, type: EntryType.normal, data: Buffer.from('junk') };
     const change = { ...entry, type: EntryType.confChange };
@@ -241,15 +241,15 @@ describe('the address for other members', () => {
       { type: timeoutNow, to, from: to, term: 2 },
     ];
     for (const message of forged) {
-      expect(await ask('POST', '/raft', encodePeerMessage(message, ids), { headers, at: peerPort })).toBe(
+      expect(await send('POST', '/raft', encodePeerMessage(message, ids), { headers, at: peerPort })).toBe(
         '204 ',
       );
     }
-    expect(member.written).toMatch(/refused a MsgHeartbeat that can't be true: term 9007199254740991/);
-    expect(await ask('GET', '/v2/stats/self')).toContain('StateLeader');
+    expect(member.written).toMatch(/rejected an invalid MsgHeartbeat: term 9007199254740991/);
+    expect(await send('GET', '/v2/stats/self')).toContain('StateLeader');
   });
 
-  it('lengths that lie, addresses that are none, pages of other sites', async () => {
+  it('survives false lengths, invalid addresses and cross-origin requests', async () => {
     const at = peerPort;
     const length = (bytes: bigint): Buffer => {
       const head = Buffer.alloc(16);
@@ -257,27 +257,27 @@ describe('the address for other members', () => {
       return head;
     };
     for (const bytes of [0n, 2n ** 31n, 2n ** 63n]) {
-      expect(await ask('POST', '/raft/snapshot', length(bytes), { headers, at })).toMatch(/^400 /);
+      expect(await send('POST', '/raft/snapshot', length(bytes), { headers, at })).toMatch(/^400 /);
     }
     for (const [i, url] of ['nonsense', 'http://x:99999', 'http://[::1%lo]:1', 'http://a b', ','].entries()) {
       const other = { ...headers, 'X-Server-From': `fd42${i}`, 'X-PeerURLs': url };
-      expect(await ask('POST', '/raft', Uint8Array.of(8, 8), { headers: other, at })).toBe('204 ');
-      expect(await ask('POST', '/raft', Uint8Array.of(255), { headers: other, at })).toMatch(/^400 /);
+      expect(await send('POST', '/raft', Uint8Array.of(8, 8), { headers: other, at })).toBe('204 ');
+      expect(await send('POST', '/raft', Uint8Array.of(255), { headers: other, at })).toMatch(/^400 /);
     }
-    const added = await ask(
+    const added = await send(
       'POST',
       '/v3/cluster/member/add',
       '{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}',
     );
     expect(added).toMatch(/^200 /);
-    // Nobody knows what the new one will run, nor do those who named themselves above count.
+    // The new member may be etcd or detcd, and the forged senders above must not affect that.
     const user = `{"name":"alice","password":"${secret}"}`;
-    expect(await ask('POST', '/v3/auth/user/add', user)).toMatch(/^200 /);
-    expect(member.written).toContain('a password was set while a member was not reached');
+    expect(await send('POST', '/v3/auth/user/add', user)).toMatch(/^200 /);
+    expect(member.written).toContain('a password was set while a member was unreachable');
     const logs = join(root, 'data/member/wal');
     const log = Buffer.concat(readdirSync(logs).map((name) => readFileSync(join(logs, name))));
     expect([log.includes('alice'), log.includes(secret)]).toEqual([true, false]);
     const page = { origin: 'http://evil.example' };
-    expect(await ask('POST', '/members/promote/1', '', { headers: page, at })).toMatch(/^403 /);
+    expect(await send('POST', '/members/promote/1', '', { headers: page, at })).toMatch(/^403 /);
   });
 });

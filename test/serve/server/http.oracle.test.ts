@@ -2,14 +2,14 @@ import { type IncomingMessage, request } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 import { runEtcdctl } from './etcdctl.ts';
-import { gatewayRequests, type V2Asked, v2Membership, v2Requests } from './v2_requests.ts';
+import { gatewayRequests, type HttpRequestSpec, v2Membership, v2Requests } from './v2_requests.ts';
 
-const shownHeaders = ['content-type', 'x-etcd-index', 'allow', 'access-control-allow-origin', 'location'];
+const comparedHeaders = ['content-type', 'x-etcd-index', 'allow', 'access-control-allow-origin', 'location'];
 
-/** Sends the path as it is: `fetch` would resolve its `..`, and follow to another place. */
-function send(url: string, { method, path, body }: V2Asked): Promise<IncomingMessage> {
+/** Sends the path unchanged. `fetch` would resolve `..` and follow redirects. */
+function send(url: string, { method, path, body }: HttpRequestSpec): Promise<IncomingMessage> {
   const type = body?.startsWith('{') === true ? 'application/json' : 'application/x-www-form-urlencoded';
   const headers =
     body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) };
@@ -17,19 +17,19 @@ function send(url: string, { method, path, body }: V2Asked): Promise<IncomingMes
   return new Promise((resolve, reject) => {
     const call = request({ hostname, port, method, path, headers, agent: false, timeout: 10_000 }, resolve);
     call.on('error', reject);
-    call.on('timeout', () => call.destroy(new Error(`no answer to ${method} ${path}`)));
+    call.on('timeout', () => call.destroy(new Error(`no response to ${method} ${path}`)));
     call.end(body);
   });
 }
 
-async function ask(url: string, asked: V2Asked): Promise<string> {
-  const response = await send(url, asked);
-  const headers = shownHeaders.map((name) => `${name}: ${String(response.headers[name])}`);
+async function fetchNormalized(url: string, spec: HttpRequestSpec): Promise<string> {
+  const response = await send(url, spec);
+  const headers = comparedHeaders.map((name) => `${name}: ${String(response.headers[name])}`);
   const text = await readText(response);
   return [response.statusCode, ...headers, normalise(text.replaceAll(url, 'URL'))].join('\n');
 }
 
-/** Ids, times and sizes are each server's own. */
+/** Masks ids, times and sizes, which differ between servers. */
 function normalise(text: string): string {
   return text
     .replaceAll('\\ufffd', '\ufffd')
@@ -42,13 +42,13 @@ function normalise(text: string): string {
     .replace(/"peerURLs":\["http:\/\/127\.0\.0\.1:\d+"\]/g, '"peerURLs":["PEER"]');
 }
 
-describe.runIf(hasEtcd)('HTTP, as a real etcd answers it', () => {
+describe.runIf(hasEtcd)('HTTP responses match a real etcd’s', () => {
   let etcd: EtcdProcess;
-  let detcd: DetcdHere;
+  let detcd: InProcessDetcd;
 
   beforeAll(async () => {
     etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
-    detcd = await DetcdHere.start({ args: ['--enable-v2', '--cors=*'] });
+    detcd = await InProcessDetcd.start({ args: ['--enable-v2', '--cors=*'] });
   });
 
   afterAll(async () => {
@@ -58,30 +58,30 @@ describe.runIf(hasEtcd)('HTTP, as a real etcd answers it', () => {
 
   for (const [name, list] of Object.entries({ v2Requests, v2Membership, gatewayRequests })) {
     it(name, async () => {
-      for (const asked of list) {
-        const line = JSON.stringify(asked);
-        const [expected, found] = await Promise.all([ask(etcd.url, asked), ask(detcd.url, asked)]);
+      for (const spec of list) {
+        const line = JSON.stringify(spec);
+        const [expected, found] = await Promise.all([fetchNormalized(etcd.url, spec), fetchNormalized(detcd.url, spec)]);
         expect(`${line}\n${found}`).toBe(`${line}\n${expected}`);
       }
     });
   }
 
-  it('a v2 watch waits, and sees what comes; a key expires by itself', async () => {
-    const told = await Promise.all(
+  it('a v2 watch sees a write and then the key’s expiry', async () => {
+    const results = await Promise.all(
       [etcd.url, detcd.url].map(async (url) => {
-        const watching = ask(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
+        const watching = fetchNormalized(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
         await new Promise((resolve) => setTimeout(resolve, 200));
-        await ask(url, { method: 'PUT', path: '/v2/keys/soon?ttl=1', body: 'value=x' });
+        await fetchNormalized(url, { method: 'PUT', path: '/v2/keys/soon?ttl=1', body: 'value=x' });
         const seen = await watching;
-        const gone = await ask(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
+        const gone = await fetchNormalized(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
         return [seen, gone].map((text) => text.replace(/x-etcd-index: \d+/g, ''));
       }),
     );
-    expect(told[1]).toEqual(told[0]);
-    expect(told[1]?.[1]).toContain('"action":"expire"');
+    expect(results[1]).toEqual(results[0]);
+    expect(results[1]?.[1]).toContain('"action":"expire"');
   });
 
-  it('etcdctl of the v2 API', async () => {
+  it('etcdctl with the v2 API', async () => {
     const commands = [
       'mk /x 1',
       'mk /x 2',
@@ -131,7 +131,7 @@ describe.runIf(hasEtcd)('HTTP, as a real etcd answers it', () => {
     expect(ours.size).toBeGreaterThan(40);
   });
 
-  it('counts calls under the labels that etcd has for them', async () => {
+  it('counts calls under the same labels as etcd', async () => {
     const lines = async (url: string): Promise<string[]> => {
       await runEtcdctl([`--endpoints=${url}`, 'put', 'counted', '1']);
       await runEtcdctl([`--endpoints=${url}`, 'lease', 'revoke', '123']);

@@ -4,13 +4,13 @@ import { rpcs, watchRpc } from '../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../core/api/watch.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import { methodOf } from '../../../core/serve/endpoints/grpc_server.ts';
-import { withDetcd } from './detcd_here.ts';
+import { withDetcd } from './in_process_detcd.ts';
 
 const streams = 100;
 const watchersPerStream = 100;
 
 describe('10,000 idle watchers', () => {
-  it('cost no writes; each hears of its key, and of no other', async () => {
+  it('do not block writes, and each receives only its own key’s events', async () => {
     await withDetcd({}, async (detcd) => {
       const client = new Client(detcd.url.replace('http://', ''), credentials.createInsecure());
       const watch = methodOf(watchRpc, 'bothStream');
@@ -24,9 +24,9 @@ describe('10,000 idle watchers', () => {
           watch.responseDeserialize,
         );
         call.on('error', () => undefined);
-        call.on('data', (answer: WatchResponse) => {
-          if (answer.created) created++;
-          for (const { kv } of answer.events) events.push(kv.key);
+        call.on('data', (response: WatchResponse) => {
+          if (response.created) created++;
+          for (const { kv } of response.events) events.push(kv.key);
         });
         for (let j = 0; j < watchersPerStream; j++) {
           call.write({ kind: 'create', create: { key: fromText(`${i}/${j}`) } });
@@ -47,7 +47,7 @@ describe('10,000 idle watchers', () => {
             put.requestSerialize,
             put.responseDeserialize,
             request,
-            (error, answer) => (error === null ? resolve(answer) : reject(error)),
+            (error, response) => (error === null ? resolve(response) : reject(error)),
           );
         });
       for (let i = 0; i < 200; i++) await write(`other${i}`);

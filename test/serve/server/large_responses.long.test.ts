@@ -9,7 +9,7 @@ import { rpcs, type SuccessResponse, watchRpc } from '../../../core/api/rpcs.ts'
 import { encodeRequest, encodeResponse, encodeWatchRequest } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import type { KeyValue } from '../../../core/store/mvcc/revision.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 
 const [key, value] = [fromText('large'), fromText('x'.repeat(300_000))];
 const count = 16;
@@ -20,13 +20,13 @@ const txnOf = (success: RequestOp[]): RequestOp => ({
 });
 const txn = txnOf(Array.from({ length: count }, () => get));
 const create = { key, start_revision: 1, prev_kv: true };
-let detcd: DetcdHere;
+let detcd: InProcessDetcd;
 
 const execute = (request: RequestOp) =>
   detcd.served.host.request(request, undefined) as Promise<SuccessResponse>;
 
 beforeAll(async () => {
-  detcd = await DetcdHere.start({ args: ['--enable-v2'] });
+  detcd = await InProcessDetcd.start({ args: ['--enable-v2'] });
   for (let i = 0; i < count; i++) {
     await execute({ kind: 'put', put: { key, value } });
     await putV2(`dir/${i}`);
@@ -143,7 +143,7 @@ it('reads a previous value once for all watchers', async () => {
   for (let i = 0; i < 2; i++) {
     const watch = detcd.served.host.openWatch(
       {
-        onAnswer: ({ events }) => previous.push(...events.map((event) => event.prev_kv)),
+        onResponse: ({ events }) => previous.push(...events.map((event) => event.prev_kv)),
         onClosed: () => undefined,
       },
       undefined,

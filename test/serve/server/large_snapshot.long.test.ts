@@ -20,7 +20,7 @@ import { Publisher } from '../../../core/storage/snap/snapshotter.ts';
 
 const mebibyte = 1024 * 1024;
 const databaseBytes = 100 * mebibyte;
-/** The sockets' buffers. */
+/** An allowance for socket buffers. */
 const heldBytesMax = 20 * mebibyte;
 
 const [publisherToken, receivedToken] = [1, 2];
@@ -28,7 +28,10 @@ const [publisherToken, receivedToken] = [1, 2];
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
-/** Without garbage, of which each version of Node keeps another amount. What one collection has found is free when the next begins. */
+/**
+ * Measures live ArrayBuffer memory. Runs the GC twice, because buffers found by one collection are only
+ * certain to be freed when the next starts.
+ */
 function bytesHeld(): number {
   collect();
   collect();
@@ -68,8 +71,8 @@ it('a snapshot of 100 MB goes to the disk without being held in memory', { timeo
           if (receivedBytes >= (held.length + 1) * 25 * mebibyte) held.push(bytesHeld());
         },
         abort: () => receipt.abort(),
-        finish(told: (refused: string | null) => void) {
-          published = () => told(null);
+        finish(done: (refused: string | null) => void) {
+          published = () => done(null);
           receipt.finish(receipt.sizeBytes, receivedToken);
         },
       };

@@ -11,7 +11,7 @@ const addition: ClientRequest = { kind: 'user_add', user_add: { name: fromText('
 const signIn: ClientRequest = { kind: 'authenticate', authenticate: { name: fromText('ann'), password } };
 const done = { kind: 'user_add', user_add: {} } as unknown as ClientResponse;
 
-/** Threads that do nothing by themselves. */
+/** A fake thread pool whose tasks the test completes manually. */
 class HeldThreads {
   readonly tasks: HashTask[] = [];
   private readonly resolvers: ((result: HashResult) => void)[] = [];
@@ -30,88 +30,88 @@ class HeldThreads {
 }
 
 describe('passwords', () => {
-  it('are hashed before the member gets the request, each for itself', async () => {
+  it('are hashed separately for each request before it is submitted', async () => {
     const threads = new HeldThreads();
     const passwords = new Passwords(10, threads);
     const hashes: ByteString[] = [];
-    const answers: ClientResponse[] = [];
-    const ask = (): void =>
+    const responses: ClientResponse[] = [];
+    const addUser = (): void =>
       passwords.prepare(
         addition,
-        (answer) => {
+        (respond) => {
           hashes.push(passwords.hash(password));
-          answer(done);
+          respond(done);
         },
-        (response) => void answers.push(response),
+        (response) => void responses.push(response),
       );
-    ask();
-    ask();
+    addUser();
+    addUser();
     expect([hashes, threads.tasks.length]).toEqual([[], 2]);
     await threads.settle('first');
     await threads.settle('second');
-    expect([hashes, answers]).toEqual([
+    expect([hashes, responses]).toEqual([
       ['first', 'second'],
       [done, done],
     ]);
   });
 
-  it('of a refused request serve no other one', async () => {
+  it('do not reuse the hash of a rejected request', async () => {
     const threads = new HeldThreads();
     const passwords = new Passwords(4, threads);
     passwords.prepare(
       addition,
-      (answer) => answer(errors.permissionDenied),
+      (respond) => respond(errors.permissionDenied),
       () => undefined,
     );
     await threads.settle('unused');
     expect(passwords.hash(password)).not.toBe('unused');
   });
 
-  /** A member whose user has this hash. */
+  /** A fake member whose user has this hash. */
   const member =
     (passwords: Passwords, hashOf: () => string) =>
-    (answer: (response: ClientResponse) => void): void =>
-      answer(passwords.matches(fromText(hashOf()), password) ? done : errors.authFailed);
+    (respond: (response: ClientResponse) => void): void =>
+      respond(passwords.matches(fromText(hashOf()), password) ? done : errors.authFailed);
 
-  it('are compared elsewhere: a sign-in is asked again with the outcome', async () => {
-    for (const [isRight, told] of [
+  it('are compared on a thread, and the request is then resubmitted', async () => {
+    for (const [isRight, outcome] of [
       [true, done],
       [false, errors.authFailed],
     ] as const) {
       const threads = new HeldThreads();
       const passwords = new Passwords(10, threads);
-      const answers: ClientResponse[] = [];
+      const responses: ClientResponse[] = [];
       passwords.prepare(
         signIn,
         member(passwords, () => 'h'),
-        (response) => void answers.push(response),
+        (response) => void responses.push(response),
       );
-      expect([answers, threads.tasks]).toEqual([[], [{ kind: 'compare', password: 'secret', hash: 'h' }]]);
+      expect([responses, threads.tasks]).toEqual([[], [{ kind: 'compare', password: 'secret', hash: 'h' }]]);
       await threads.settle(isRight);
-      expect(answers).toEqual([told]);
-      // Nothing is remembered: the next one is compared again.
+      expect(responses).toEqual([outcome]);
+      // The result is not cached for later requests.
       expect(passwords.matches(fromText('h'), password)).toBe(false);
     }
   });
 
-  it('that change meanwhile are compared again', async () => {
+  it('are compared again if the hash changes in the meantime', async () => {
     const threads = new HeldThreads();
     const passwords = new Passwords(10, threads);
-    const answers: ClientResponse[] = [];
+    const responses: ClientResponse[] = [];
     let hash = 'old';
     passwords.prepare(
       signIn,
       member(passwords, () => hash),
-      (response) => void answers.push(response),
+      (response) => void responses.push(response),
     );
     hash = 'new';
     await threads.settle(true);
-    expect([answers, threads.tasks.length]).toEqual([[], 2]);
+    expect([responses, threads.tasks.length]).toEqual([[], 2]);
     await threads.settle(false);
-    expect(answers).toEqual([errors.authFailed]);
+    expect(responses).toEqual([errors.authFailed]);
   });
 
-  it('are bcrypt, made while the event loop goes on', async () => {
+  it('are hashed with bcrypt without blocking the event loop', async () => {
     const threads = new HashThreads();
     let turns = 0;
     const count = (): void => {
@@ -131,24 +131,24 @@ describe('passwords', () => {
     threads.close();
   });
 
-  it('wait only so many, and not for a member that has stopped', async () => {
+  it('have a bounded queue, which is rejected on close', async () => {
     const threads = new HashThreads();
     const passwords = new Passwords(4, threads);
-    const told: string[] = [];
-    const submit = (answer: (response: ClientResponse) => void): void => answer(done);
+    const outcome: string[] = [];
+    const submit = (respond: (response: ClientResponse) => void): void => respond(done);
     for (let i = 0; i < waitingTasksMax + 3; i++)
       passwords.prepare(
         addition,
         submit,
-        (response) => void told.push(response.kind === 'error' ? toText(fromText(response.message)) : 'done'),
+        (response) => void outcome.push(response.kind === 'error' ? toText(fromText(response.message)) : 'done'),
       );
     await new Promise((resolve) => setImmediate(resolve));
-    expect(told).toContain(errors.tooManyRequests.message);
+    expect(outcome).toContain(errors.tooManyRequests.message);
     passwords.close();
     await new Promise((resolve) => setImmediate(resolve));
-    expect(told.filter((text) => text === errors.stopped.message).length).toBeGreaterThan(
+    expect(outcome.filter((text) => text === errors.stopped.message).length).toBeGreaterThan(
       waitingTasksMax - 3,
     );
-    expect(told.length).toBe(waitingTasksMax + 3);
+    expect(outcome.length).toBe(waitingTasksMax + 3);
   });
 });

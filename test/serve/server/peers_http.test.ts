@@ -8,23 +8,23 @@ import type { PeerHandler, SnapshotReceipt } from '../../../core/serve/host/netw
 import { addressOf, headersOf, PeerDialer } from '../../../core/serve/peers/dialer.ts';
 import { RaftHttp } from '../../../core/serve/peers/raft_http.ts';
 import { encodePeerMessage } from '../../../core/serve/peers/streams.ts';
-import type { PeerAnswer, PeerCall } from '../../../core/server/ports.ts';
+import type { PeerResponse, PeerCall } from '../../../core/server/ports.ts';
 import { Membership } from '../../../core/server/state.ts';
 import { freePort } from '../../free_port.ts';
 
 const clusterId = 0xcdf818194e3a8c32n;
 
-/** A transport without a member: what it would be told is kept. */
-class End implements PeerHandler {
+/** A transport with a fake member that records its callbacks. */
+class TestPeer implements PeerHandler {
   readonly ids = new WideIds();
   readonly id: NodeId;
   readonly url: string;
   readonly members: Membership;
   readonly messages: Message[] = [];
-  readonly told: unknown[] = [];
+  readonly events: unknown[] = [];
   readonly lines: string[] = [];
   readonly transport: RaftHttp;
-  answer: PeerAnswer = { kind: 'refused' };
+  reply: PeerResponse = { kind: 'refused' };
 
   constructor(foreign: bigint, port: number) {
     this.id = this.ids.local(foreign);
@@ -69,33 +69,33 @@ class End implements PeerHandler {
         size += bytes.length;
         last = bytes.at(-1) ?? last;
       },
-      finish: (told) => {
-        this.told.push(['snapshot', message.type, size, last]);
-        told(null);
+      finish: (done) => {
+        this.events.push(['snapshot', message.type, size, last]);
+        done(null);
       },
       abort: () => undefined,
     };
   }
 
   onSnapshotSent(_to: NodeId, delivered: boolean): void {
-    this.told.push(['sent', delivered]);
+    this.events.push(['sent', delivered]);
   }
 
   onPeerCall(id: number, _from: NodeId, call: PeerCall): void {
-    this.told.push(call);
-    this.transport.answerPeer(requestId(id), this.answer);
+    this.events.push(call);
+    this.transport.respondToPeer(requestId(id), this.reply);
   }
 
-  onPeerAnswer(token: number, answer: PeerAnswer | null): void {
-    this.told.push([token, answer]);
+  onPeerResponse(token: number, reply: PeerResponse | null): void {
+    this.events.push([token, reply]);
   }
 
   onUnreachable(to: NodeId): void {
-    this.told.push(['unreachable', this.ids.foreign(to)]);
+    this.events.push(['unreachable', this.ids.foreign(to)]);
   }
 
   onRemoved(): void {
-    this.told.push('removed');
+    this.events.push('removed');
   }
 
   membership(): Membership {
@@ -104,15 +104,15 @@ class End implements PeerHandler {
 }
 
 const [idA, idB] = [0xa000000000000001n, 0xb000000000000002n];
-const ends: End[] = [];
+const ends: TestPeer[] = [];
 
-async function newEnd(foreign: bigint): Promise<End> {
-  const end = new End(foreign, await freePort());
+async function newEnd(foreign: bigint): Promise<TestPeer> {
+  const end = new TestPeer(foreign, await freePort());
   ends.push(end);
   return end;
 }
 
-async function pair(): Promise<readonly [End, End]> {
+async function pair(): Promise<readonly [TestPeer, TestPeer]> {
   const [a, b] = [await newEnd(idA), await newEnd(idB)];
   a.knows([[idB, b.url]]);
   b.knows([[idA, a.url]]);
@@ -120,7 +120,7 @@ async function pair(): Promise<readonly [End, End]> {
   return [a, b];
 }
 
-function heartbeat(from: End, to: bigint, commit: number): Message {
+function heartbeat(from: TestPeer, to: bigint, commit: number): Message {
   const { heartbeat: type } = MessageType;
   return { type, from: from.id, to: from.ids.local(to), term: 3, commit, context: fromText('c') };
 }
@@ -136,10 +136,10 @@ afterEach(async () => {
   await Promise.all(ends.splice(0).map((end) => end.transport.stop()));
 });
 
-describe('two ends of the protocol between members', () => {
-  it('connect by two streams each way, and send the messages that each kind is for', async () => {
+describe('two rafthttp transports', () => {
+  it('open two streams in each direction and deliver messages over them', async () => {
     const [a, b] = await pair();
-    const established = (end: End): number => end.lines.filter((line) => line.includes('established')).length;
+    const established = (end: TestPeer): number => end.lines.filter((line) => line.includes('established')).length;
     await until(() => established(a) === 4 && established(b) === 4);
     const entries = [{ term: 3, index: 10, type: EntryType.normal, data: new Uint8Array(100_000).fill(7) }];
     const place = { term: 3, logTerm: 3, index: 9, commit: 9 };
@@ -150,18 +150,18 @@ describe('two ends of the protocol between members', () => {
     await until(() => b.messages.length === 2 && a.messages.length === 1);
     expect(b.messages).toContainEqual(append);
     expect(a.messages[0]).toMatchObject({ commit: 6, from: a.ids.local(idB) });
-    expect([...a.told, ...b.told]).toEqual([]);
+    expect([...a.events, ...b.events]).toEqual([]);
   });
 
-  it('post messages one by one as long as there are no streams, and report who is not reached', async () => {
+  it('POST messages while there are no streams, and report unreachable peers', async () => {
     const [a, b] = [await newEnd(idA), await newEnd(idB)];
     a.knows([[idB, b.url]]);
     await a.start();
     a.transport.send(a.ids.local(idB), heartbeat(a, idB, 1));
-    await until(() => a.told.length === 1);
-    expect(a.told).toEqual([['unreachable', idB]]);
-    expect(a.lines).toContainEqual(expect.stringMatching(/^rafthttp: peer b000000000000002 is not reached/));
-    // It knows nobody yet, and learns from the message where to answer.
+    await until(() => a.events.length === 1);
+    expect(a.events).toEqual([['unreachable', idB]]);
+    expect(a.lines).toContainEqual(expect.stringMatching(/^rafthttp: peer b000000000000002 is unreachable/));
+    // b knows no peers yet and learns a's URL from the message.
     b.knows([]);
     await b.start();
     a.transport.send(a.ids.local(idB), heartbeat(a, idB, 2));
@@ -170,7 +170,7 @@ describe('two ends of the protocol between members', () => {
     await until(() => a.messages.length === 1);
   });
 
-  it('bring a snapshot with its database, and tell how it went', async () => {
+  it('transfer a snapshot with its database and report the outcome', async () => {
     const [a, b] = await pair();
     const database = new Uint8Array(1_000_000).fill(9);
     const message: Message = {
@@ -181,25 +181,25 @@ describe('two ends of the protocol between members', () => {
       snapshot: emptySnapshot,
     };
     a.transport.sendSnapshot(a.ids.local(idB), message, database);
-    await until(() => a.told.length === 1);
-    expect(b.told).toEqual([['snapshot', MessageType.snap, 1_000_000, 9]]);
-    expect(a.told).toEqual([['sent', true]]);
+    await until(() => a.events.length === 1);
+    expect(b.events).toEqual([['snapshot', MessageType.snap, 1_000_000, 9]]);
+    expect(a.events).toEqual([['sent', true]]);
     await b.transport.stop();
     a.transport.sendSnapshot(a.ids.local(idB), message, database);
-    await until(() => a.told.length === 2);
-    expect(a.told[1]).toEqual(['sent', false]);
+    await until(() => a.events.length === 2);
+    expect(a.events[1]).toEqual(['sent', false]);
   });
 
-  it('ask and answer about leases, members and hashes', async () => {
+  it('exchange lease, hash and version calls', async () => {
     const [a, b] = await pair();
-    const ask = async (call: PeerCall, answer: PeerAnswer): Promise<unknown> => {
-      b.answer = answer;
-      a.told.length = 0;
+    const callB = async (call: PeerCall, reply: PeerResponse): Promise<unknown> => {
+      b.reply = reply;
+      a.events.length = 0;
       a.transport.callPeer(a.ids.local(idB), call, 7);
-      await until(() => a.told.length === 1);
-      return (a.told[0] as readonly unknown[])[1];
+      await until(() => a.events.length === 1);
+      return (a.events[0] as readonly unknown[])[1];
     };
-    const same: readonly (readonly [PeerCall, PeerAnswer])[] = [
+    const same: readonly (readonly [PeerCall, PeerResponse])[] = [
       [
         { kind: 'lease_keep_alive', ID: -5n },
         { kind: 'lease_keep_alive', ttl: 12 },
@@ -223,19 +223,19 @@ describe('two ends of the protocol between members', () => {
       [{ kind: 'hash_kv', revision: 4 }, { kind: 'refused' }],
       [{ kind: 'lease_keep_alive', ID: 5n }, { kind: 'removed' }],
     ];
-    for (const [call, answer] of same) {
-      expect(await ask(call, answer)).toEqual(answer);
-      expect(b.told.at(-1)).toEqual(call);
+    for (const [call, reply] of same) {
+      expect(await callB(call, reply)).toEqual(reply);
+      expect(b.events.at(-1)).toEqual(call);
     }
-    expect(await ask({ kind: 'version' }, { kind: 'refused' })).toMatchObject({
+    expect(await callB({ kind: 'version' }, { kind: 'refused' })).toMatchObject({
       server: '3.4.23',
       cluster: '3.4.0',
     });
     await b.transport.stop();
-    expect(await ask({ kind: 'version' }, { kind: 'refused' })).toBeNull();
+    expect(await callB({ kind: 'version' }, { kind: 'refused' })).toBeNull();
   });
 
-  it('know what the other one runs when they have reached it, and don’t forget', async () => {
+  it('detect which program the peer runs and remember it after a disconnect', async () => {
     const [a, b] = await pair();
     const other = a.ids.local(idB);
     expect(a.transport.programOf(other)).toBe('unknown');
@@ -245,12 +245,12 @@ describe('two ends of the protocol between members', () => {
     expect(a.transport.programOf(other)).toBe('detcd');
   });
 
-  it('answer as many strangers as there are members, those that spoke last', async () => {
+  it('track only the most recent unknown senders, up to the cluster size', async () => {
     const a = await newEnd(idA);
     a.knows([[idB, 'http://127.0.0.1:1']]);
     await a.start();
-    const strangers = Array.from({ length: 9 }, (_, i) => idB + BigInt(i + 1) * 2n ** 16n);
-    for (const id of strangers) {
+    const unknownSenders = Array.from({ length: 9 }, (_, i) => idB + BigInt(i + 1) * 2n ** 16n);
+    for (const id of unknownSenders) {
       const identity = { id: a.ids.local(id), clusterId, ids: a.ids, peerUrls: ['http://127.0.0.1:1'] };
       await fetch(`${a.url}/raft`, {
         method: 'POST',
@@ -258,16 +258,16 @@ describe('two ends of the protocol between members', () => {
         body: Uint8Array.of(8, 8),
       });
     }
-    for (const id of strangers) a.transport.send(a.ids.local(id), heartbeat(a, id, 1));
-    await until(() => a.told.length === 2);
-    expect(a.told).toEqual(strangers.slice(-2).map((id) => ['unreachable', id]));
+    for (const id of unknownSenders) a.transport.send(a.ids.local(id), heartbeat(a, id, 1));
+    await until(() => a.events.length === 2);
+    expect(a.events).toEqual(unknownSenders.slice(-2).map((id) => ['unreachable', id]));
   });
 
-  it('let go of a removed member, who is told so', async () => {
+  it('disconnect a removed member and notify it', async () => {
     const [a, b] = await pair();
     await until(() => b.lines.some((line) => line.includes('established')));
     a.knows([], [idB]);
-    await until(() => b.told.includes('removed'));
+    await until(() => b.events.includes('removed'));
   });
 });
 
@@ -280,12 +280,12 @@ describe('a peer address', () => {
     ['http://[fe80::1%25eth0]:2380', 'http fe80::1%eth0 2380'],
     ['unix://h:2', 'http h 2'],
     ['http://10.0.0.1:99999', 'http nowhere.invalid undefined'],
-  ])('%j leads to %s', (url, expected) => {
+  ])('%j resolves to %s', (url, expected) => {
     const { isSecure, host, port } = addressOf(url);
     expect(`${isSecure ? 'https' : 'http'} ${host} ${port}`).toBe(expected);
   });
 
-  it('that no machine has is one that nobody answers at', async () => {
+  it('behaves like an unreachable peer if it is invalid', async () => {
     const dialer = new PeerDialer(null);
     const options = { method: 'GET', path: '/', headers: {} } as const;
     for (const url of ['http://10.0.0.1:99999', 'HTTPS://10.0.0.1:99999', 'http://[::1%25nothing]:1']) {
@@ -296,14 +296,14 @@ describe('a peer address', () => {
     dialer.close();
   });
 
-  it('answers what it does not take with etcd’s statuses and texts', async () => {
+  it('rejects bad requests with etcd’s statuses and messages', async () => {
     const a = await newEnd(idA);
     a.knows([[idB, 'http://127.0.0.1:1']], [0xdeadn]);
     await a.start();
     const ids = new WideIds();
     const own = { id: ids.local(idB), clusterId, ids, peerUrls: [] };
     const good = { ...headersOf(own), 'X-Raft-To': idA.toString(16) };
-    const asked = async (
+    const send = async (
       method: string,
       path: string,
       headers: object = good,
@@ -312,37 +312,37 @@ describe('a peer address', () => {
       const response = await fetch(`${a.url}${path}`, { method, headers: { ...headers }, body });
       return `${response.status} ${(await response.text()).trim()}`;
     };
-    expect(await asked('GET', '/raft')).toBe('405 Method Not Allowed');
-    expect(await asked('POST', '/raft', {})).toBe('412 incompatible version');
+    expect(await send('GET', '/raft')).toBe('405 Method Not Allowed');
+    expect(await send('POST', '/raft', {})).toBe('412 incompatible version');
     const newer = { ...good, 'X-Min-Cluster-Version': '3.5.0' };
-    expect(await asked('POST', '/raft', newer)).toBe('412 incompatible version');
-    expect(await asked('POST', '/raft', { ...good, 'X-Etcd-Cluster-ID': '1' })).toBe(
+    expect(await send('POST', '/raft', newer)).toBe('412 incompatible version');
+    expect(await send('POST', '/raft', { ...good, 'X-Etcd-Cluster-ID': '1' })).toBe(
       '412 cluster ID mismatch',
     );
-    expect(await asked('POST', '/raft', good, Uint8Array.of(255))).toBe(
+    expect(await send('POST', '/raft', good, Uint8Array.of(255))).toBe(
       '400 error unmarshalling raft message',
     );
-    expect(await asked('POST', '/raft/snapshot', good, new Uint8Array(8))).toBe(
+    expect(await send('POST', '/raft/snapshot', good, new Uint8Array(8))).toBe(
       '400 wrong raft message type',
     );
     const from = { ...heartbeat(a, idA, 1), from: a.ids.local(0xdeadn) };
-    expect(await asked('POST', '/raft', good, encodePeerMessage(from, a.ids))).toBe(
+    expect(await send('POST', '/raft', good, encodePeerMessage(from, a.ids))).toBe(
       '403 cannot process message from removed member',
     );
-    expect(await asked('GET', '/raft/stream/other/1')).toBe('404 invalid path');
-    expect(await asked('GET', '/raft/stream/message/xyz')).toBe('404 invalid from');
-    expect(await asked('GET', '/raft/stream/message/dead')).toBe('410 removed member');
-    expect(await asked('GET', '/raft/stream/message/beef')).toBe('404 error sender not found');
-    expect(await asked('GET', `/raft/stream/msgapp/${idB.toString(16)}`, { ...good, 'X-Raft-To': '1' })).toBe(
+    expect(await send('GET', '/raft/stream/other/1')).toBe('404 invalid path');
+    expect(await send('GET', '/raft/stream/message/xyz')).toBe('404 invalid from');
+    expect(await send('GET', '/raft/stream/message/dead')).toBe('410 removed member');
+    expect(await send('GET', '/raft/stream/message/beef')).toBe('404 error sender not found');
+    expect(await send('GET', `/raft/stream/msgapp/${idB.toString(16)}`, { ...good, 'X-Raft-To': '1' })).toBe(
       '412 to field mismatch',
     );
-    expect(await asked('GET', '/raft/probing', {})).toMatch(/^200 \{"OK":true,"Now":"/);
-    expect(await asked('GET', '/version', {})).toBe('200 {"etcdserver":"3.4.23","etcdcluster":"3.4.0"}');
-    expect(await asked('POST', '/members', {})).toBe('405 Method Not Allowed');
-    expect(await asked('POST', '/members/promote/x', {})).toBe('404 404 page not found');
-    expect(await asked('POST', '/leases', {}, Uint8Array.of(255))).toBe('400 error unmarshalling request');
-    expect(await asked('GET', '/members/hashkv', {})).toBe('400 error unmarshalling request');
-    expect(await asked('GET', '/members', {})).toContain(
+    expect(await send('GET', '/raft/probing', {})).toMatch(/^200 \{"OK":true,"Now":"/);
+    expect(await send('GET', '/version', {})).toBe('200 {"etcdserver":"3.4.23","etcdcluster":"3.4.0"}');
+    expect(await send('POST', '/members', {})).toBe('405 Method Not Allowed');
+    expect(await send('POST', '/members/promote/x', {})).toBe('404 404 page not found');
+    expect(await send('POST', '/leases', {}, Uint8Array.of(255))).toBe('400 error unmarshalling request');
+    expect(await send('GET', '/members/hashkv', {})).toBe('400 error unmarshalling request');
+    expect(await send('GET', '/members', {})).toContain(
       `{"id":${idA},"peerURLs":["${a.url}"],"name":"n${idA}"}`,
     );
     expect(a.messages).toEqual([]);

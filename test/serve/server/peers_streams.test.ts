@@ -27,7 +27,7 @@ function append(term: number, logTerm: number, index: number, count: number): Ap
   return { type: MessageType.app, to: local, from: remote, term, logTerm, index, entries, commit: index };
 }
 
-/** What arrives of it in pieces of this size. */
+/** Feeds `bytes` to a reader in chunks and returns the decoded messages. */
 function arrived(bytes: Uint8Array, pieceBytes: number, kind: 'appends' | 'messages'): readonly Message[] {
   const got: Message[] = [];
   const take = (message: Message): void => void got.push(message);
@@ -38,10 +38,10 @@ function arrived(bytes: Uint8Array, pieceBytes: number, kind: 'appends' | 'messa
   return got;
 }
 
-describe('ids of 64 bits', () => {
+describe('64-bit ids', () => {
   const wide = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
 
-  it('become numbers that are the same and in the same order in each process', () => {
+  it('map to the same numbers, in the same order, in every process', () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(wide, { maxLength: 8, selector: (id) => (id < 2n ** 52n ? id : id >> 12n) }),
@@ -58,7 +58,7 @@ describe('ids of 64 bits', () => {
     );
   });
 
-  it('stay apart where they agree in their top 52 bits', () => {
+  it('stay distinct when their top 52 bits are equal', () => {
     const table = new WideIds();
     const [first, second] = [table.local(0xf000000000000001n), table.local(0xf000000000000002n)];
     expect(first).not.toBe(second);
@@ -99,14 +99,14 @@ describe('messages between members', () => {
     },
   ];
 
-  it('are read as what was written, with ids of 64 bits on the wire', () => {
+  it('round-trip with 64-bit ids on the wire', () => {
     for (const message of messages) {
       const bytes = encodePeerMessage(message, ids);
       expect(decodePeerMessage(bytes, ids)).toEqual(message);
-      // Who was never heard of is nobody, and not remembered.
+      // An unknown id decodes as `noNode` and is not added to the table.
       const other = new WideIds();
       expect(decodePeerMessage(bytes, other)?.from).toBe(noNode);
-      // Another process, with numbers of its own, reads the same ids.
+      // Another process with its own table decodes the same 64-bit ids.
       for (const { foreign } of ids.entries()) other.local(foreign);
       const there = decodePeerMessage(bytes, other) as Message;
       expect([other.foreign(there.to), other.foreign(there.from)]).toEqual([
@@ -116,7 +116,7 @@ describe('messages between members', () => {
     }
   });
 
-  it('of kinds that stay in a process, and broken ones, are not taken', () => {
+  it('are rejected if they are local-only or malformed', () => {
     const hup = encodePeerMessage({ ...shared, type: MessageType.hup }, ids);
     expect(decodePeerMessage(hup, ids)).toBeNull();
     const bytes = encodePeerMessage(messages[0] as Message, ids);
@@ -126,7 +126,7 @@ describe('messages between members', () => {
     expect(() => decodePeerMessage(readless, ids)).toThrow('a read carries one entry, found 0');
   });
 
-  it('go through the stream in pieces of any size; what says only that it lives is not told', () => {
+  it('survive any chunking of the stream, and keep-alives are dropped', () => {
     const encoder = new MessageEncoder(ids);
     const bytes = Buffer.concat(
       messages.flatMap((message) => [encoder.heartbeat(), ...encoder.encode(message)]),
@@ -138,13 +138,13 @@ describe('messages between members', () => {
     });
   });
 
-  it('announced too long end the stream', () => {
+  it('end the stream if their declared length is too large', () => {
     expect(() => arrived(new Uint8Array(8).fill(0x7f), 8, 'messages')).toThrow('expected at most 536870912');
   });
 });
 
-describe('the stream of appends', () => {
-  const story = [
+describe('the append stream', () => {
+  const appends = [
     append(7, 6, 10, 2),
     append(7, 7, 12, 2),
     append(7, 7, 14, 0),
@@ -152,15 +152,15 @@ describe('the stream of appends', () => {
     append(8, 8, 3, 1),
   ];
 
-  it('is read as what was written, in pieces of any size', () => {
+  it('round-trips in chunks of any size', () => {
     const encoder = new AppendEncoder(ids);
     const bytes = Buffer.concat(
-      story.flatMap((message) => [encoder.heartbeat(), ...encoder.encode(message)]),
+      appends.flatMap((message) => [encoder.heartbeat(), ...encoder.encode(message)]),
     );
-    for (const size of [1, 5, 100, bytes.length]) expect(arrived(bytes, size, 'appends')).toEqual(story);
+    for (const size of [1, 5, 100, bytes.length]) expect(arrived(bytes, size, 'appends')).toEqual(appends);
   });
 
-  it('writes only the entries of an append that follows the last one, as etcd expects them', () => {
+  it('encodes only the entries of an append that continues the previous one, as etcd expects', () => {
     const encoder = new AppendEncoder(ids);
     expect(encoder.encode(append(7, 6, 10, 2))[0]).toEqual(Uint8Array.of(2));
     const following = Buffer.concat(encoder.encode(append(7, 7, 12, 1)));
@@ -168,12 +168,12 @@ describe('the stream of appends', () => {
     expect(following.toString('hex')).toBe(
       ['01', '0000000000000001', '000000000000000a', '08001007180d22020007', '000000000000000c'].join(''),
     );
-    // A new leader's first, and one that goes back, are whole.
+    // A new leader's first append, and one that goes backwards, are sent as full messages.
     expect(encoder.encode(append(8, 7, 13, 1))[0]).toEqual(Uint8Array.of(2));
     expect(encoder.encode(append(8, 8, 3, 1))[0]).toEqual(Uint8Array.of(2));
   });
 
-  it('with a frame of an unknown kind ends', () => {
-    expect(() => arrived(Uint8Array.of(3), 1, 'appends')).toThrow('a frame of kind 3');
+  it('ends on an unknown frame type', () => {
+    expect(() => arrived(Uint8Array.of(3), 1, 'appends')).toThrow('unknown frame type 3');
   });
 });

@@ -4,7 +4,7 @@ import { MessageType } from '../../../core/raft/message.ts';
 import { LocalCluster } from '../../server/local_cluster.ts';
 import { put } from '../../server/requests.ts';
 
-/** Appends with entries that a leader sends to a follower who takes none, while it gets three requests. */
+/** Counts the appends that a leader sends to a partitioned follower while handling three requests. */
 function appendsSent(reportsLoss: boolean): number {
   const cluster = new LocalCluster();
   const leader = cluster.elect();
@@ -12,7 +12,7 @@ function appendsSent(reportsLoss: boolean): number {
   cluster.filter = ({ to }) => to !== away.number;
   leader.request(put('first'));
   cluster.settle();
-  if (reportsLoss) leader.member.onPeerAnswer(-1, { kind: 'unreachable', member: nodeId(away.number) });
+  if (reportsLoss) leader.member.onPeerResponse(-1, { kind: 'unreachable', member: nodeId(away.number) });
   const before = cluster.sent.length;
   for (const key of ['a', 'b', 'c']) {
     leader.request(put(key));
@@ -24,9 +24,9 @@ function appendsSent(reportsLoss: boolean): number {
   return appends.length;
 }
 
-describe('a leader that hears of a lost message', () => {
-  it('asks where the follower is, and sends nothing more until it hears', () => {
-    // Each of the three is sent as it comes, and its commit index may be told by more.
+describe('a leader that learns of a lost message', () => {
+  it('sends one probe and then waits for the follower’s response', () => {
+    // Each request causes an append, and commit index updates may add more.
     expect(appendsSent(false)).toBeGreaterThanOrEqual(3);
     expect(appendsSent(true)).toBe(1);
   });

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { flagsOf } from './detcd_here.ts';
+import { flagsOf } from './in_process_detcd.ts';
 import { ServeProcess } from './serve_process.ts';
 import { freePort } from '../../free_port.ts';
 
@@ -38,7 +38,7 @@ describe('detcd serve as a process', () => {
     }
   });
 
-  it('keeps a second one off its directory, and takes flags from the environment', async () => {
+  it('locks its directory against a second process, and reads flags from the environment', async () => {
     const directory = join(root, 'data');
     const url = `http://127.0.0.1:${await freePort()}`;
     const first = new ServeProcess(flagsOf(directory, url, []).slice(1), { ETCD_NAME: 's1' });
@@ -54,7 +54,7 @@ describe('detcd serve as a process', () => {
     expect((await first.end('SIGTERM')).code).toBe(0);
   });
 
-  it('says what is wrong with a flag in one line', async () => {
+  it('reports an invalid flag in one line', async () => {
     const { code, log } = await new ServeProcess(['--snapshot-count=many']).end();
     expect(code).toBe(2);
     expect(log).toBe(

@@ -10,7 +10,7 @@ import { methodName, serviceName } from '../../../core/serve/endpoints/grpc_serv
 import { lockMethods, lockRpcs, observeRpc } from '../../../core/serve/endpoints/lock.ts';
 import { type ProtoMethod, protoSources, protoText } from './proto_text.ts';
 
-/** What proto-loader tells of a message. */
+/** proto-loader's description of a message. */
 interface Descriptor {
   readonly type: {
     readonly field: readonly {
@@ -33,7 +33,7 @@ const folder = protoFolder() as string;
 const definition = loadSync([...protoFiles], { includeDirs: [folder], keepCase: true });
 const text = protoFiles.map((file) => readFileSync(join(folder, file), 'utf8')).join('\n');
 
-/** What stands between the braces behind `head`. */
+/** Returns the body of the block that starts with `head`. */
 function blockOf(head: string, within = text): string {
   const start = within.search(new RegExp(`^ *${head} \\{`, 'm'));
   if (start < 0) throw new Error(`there is no ${head}`);
@@ -48,7 +48,7 @@ function messageBlock(name: string): string {
   return blockOf(`message ${name.slice(name.lastIndexOf('.') + 1)}`);
 }
 
-/** proto-loader does not tell which fields are members of a oneof. */
+/** proto-loader does not report which fields belong to a oneof. */
 function membersOfOneof(name: string): readonly string[] {
   const inside = /oneof \w+ \{([^}]*)\}/.exec(messageBlock(name))?.[1] ?? '';
   return [...inside.matchAll(/(\w+) = \d+;/g)].map(([, member]) => member as string);
@@ -80,7 +80,7 @@ const rpcsOfAll = [...requestKinds.map(rpcOf), watchRpc, snapshotRpc, ...lockRpc
   readonly response: MessageSchema<unknown>;
 }[];
 
-/** Every table that a method needs, the nested ones included, by name. */
+/** Returns all schemas that the methods use, including nested ones, by name. */
 function allSchemas(): ReadonlyMap<string, AnySchema> {
   const found = new Map<string, AnySchema>();
   const visit = (schema: AnySchema): void => {
@@ -105,7 +105,7 @@ const none = undefined as never;
 const served = [...memberMethods(none, none, none), ...lockMethods(none, none)];
 
 describe('the .proto files', () => {
-  it('are made from the tables (DETCD_UPDATE=1 writes them)', () => {
+  it('are generated from the schemas (DETCD_UPDATE=1 rewrites them)', () => {
     const methods = rpcsOfAll.map(({ grpcPath, request, response }): ProtoMethod => {
       const method = served.find(({ definition: { path } }) => path === grpcPath) as (typeof served)[0];
       const { requestStream, responseStream } = method.definition;
@@ -119,7 +119,7 @@ describe('the .proto files', () => {
     }
   });
 
-  it('say of every message what its table says, field by field', () => {
+  it('match the schemas field by field', () => {
     for (const [name, schema] of allSchemas()) {
       const { field } = (definition[name] as unknown as Descriptor).type;
       const theirs = field.map((one) => {
@@ -133,7 +133,7 @@ describe('the .proto files', () => {
     }
   });
 
-  it('name the values of enums in the same order', () => {
+  it('list enum values in the same order as the schemas', () => {
     for (const [name, schema] of allSchemas()) {
       for (const field of schema.fields) {
         if (field.type.kind !== 'enum') continue;
@@ -143,7 +143,7 @@ describe('the .proto files', () => {
     }
   });
 
-  it('have the methods that are served, and no other', () => {
+  it('declare exactly the methods that are served', () => {
     const ours = served.map(({ definition: { path, requestStream, responseStream } }) =>
       line({ path, requestStream, responseStream }),
     );
@@ -161,7 +161,7 @@ function line({ path, requestStream, responseStream }: Method): string {
   return `${path} ${requestStream} ${responseStream}`;
 }
 
-/** proto-loader names a type as the file does: without the package it is the message's own. */
+/** Qualifies a type name. An unqualified name belongs to the enclosing message's package. */
 function nameOf(typeName: string, within: string): string {
   const name = typeName.replace(/^\./, '');
   return name.includes('.') ? name : `${within.slice(0, within.lastIndexOf('.'))}.${name}`;

@@ -1,6 +1,6 @@
 /**
- * The .proto files of core/serve/proto, made from the tables of the API: clients that bring their own gRPC and those that ask by reflection
- * get what the tables say, with the tables' comments.
+ * Generates the .proto files in core/serve/proto from the API's message schemas and their doc comments. The
+ * files serve gRPC reflection and clients that generate their own stubs.
  */
 import { readFileSync } from 'node:fs';
 import type { AnySchema, EnumSchema, MessageSchema, NamedField } from '../../../core/api/schema.ts';
@@ -16,26 +16,26 @@ export const protoSources: readonly ProtoFile[] = [
   {
     name: 'kv.proto',
     package: 'mvccpb',
-    about: 'What is stored under a key, and what happens to it.',
+    about: 'Key-value pairs and watch events.',
     imports: [],
   },
-  { name: 'auth.proto', package: 'authpb', about: 'Users and what roles permit.', imports: [] },
+  { name: 'auth.proto', package: 'authpb', about: 'Users and role permissions.', imports: [] },
   {
     name: 'rpc.proto',
     package: 'etcdserverpb',
-    about: 'The services of etcd 3.4 for clients, and their messages.',
+    about: 'The client services of etcd 3.4 and their messages.',
     imports: ['kv.proto', 'auth.proto'],
   },
   {
     name: 'v3lock.proto',
     package: 'v3lockpb',
-    about: 'Locks that a member holds for its clients.',
+    about: 'Server-side locks.',
     imports: ['rpc.proto'],
   },
   {
     name: 'v3election.proto',
     package: 'v3electionpb',
-    about: 'Elections that a member holds for its clients.',
+    about: 'Server-side elections.',
     imports: ['rpc.proto', 'kv.proto'],
   },
 ];
@@ -48,7 +48,7 @@ export interface ProtoMethod {
   readonly response: MessageSchema<unknown>;
 }
 
-/** Where the tables are declared, and the interfaces of those messages that the store declares. */
+/** The source files that declare the schemas and the store's message interfaces. */
 const sources = [
   ...['kv', 'lease', 'watch', 'cluster', 'maintenance', 'auth'].map((name) => `core/api/${name}.ts`),
   'core/serve/endpoints/lock.ts',
@@ -58,14 +58,17 @@ const sources = [
 
 type Comments = ReadonlyMap<string, readonly string[]>;
 
-/** Comments by message, such as `etcdserverpb.PutRequest`, and by field, such as `etcdserverpb.PutRequest.lease`. */
+/**
+ * Comments by message, such as `etcdserverpb.PutRequest`, and by field, such as
+ * `etcdserverpb.PutRequest.lease`.
+ */
 function readComments(): Comments {
   const comments = new Map<string, readonly string[]>();
   const comment = String.raw`(?:\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n *)?`;
   const add = (name: string, text: string | undefined): void => {
     const lines = (text ?? '').split('\n').map((line) => line.replace(/^ *\*? ?/, '').trimEnd());
-    const said = lines.filter((line) => line !== '');
-    if (said.length > 0) comments.set(name, said);
+    const nonEmpty = lines.filter((line) => line !== '');
+    if (nonEmpty.length > 0) comments.set(name, nonEmpty);
   };
   const addFields = (message: string, body: string): void => {
     const fields = new RegExp(String.raw`${comment}(?:readonly )?(\w+)\??:`, 'g');
@@ -88,7 +91,7 @@ function readComments(): Comments {
     addFields(message as string, body ?? '');
   }
   for (const [, type, message] of all.matchAll(/schemaOf<(\w+)>\(\s*'([\w.]+)'/g)) {
-    // The store's say first which message of the protocol they are.
+    // The store's doc comments start with the protobuf message name. Strip it.
     const declared = new RegExp(String.raw`${comment}(?:export )?interface ${type} \{([\s\S]*?)\n\}`).exec(
       all,
     );
@@ -106,7 +109,7 @@ const lastPart = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 
 const scalars: Readonly<Record<string, string>> = { int64Id: 'int64', uint64Id: 'uint64' };
 
-/** The text of one file. `methods`: all that are served. */
+/** Generates one file. `methods` lists all served methods. */
 export function protoText(file: ProtoFile, methods: readonly ProtoMethod[]): string {
   const comments = readComments();
   const messages = schemasOf(methods).filter(({ name }) => packageOf(name) === file.package);
@@ -121,13 +124,13 @@ export function protoText(file: ProtoFile, methods: readonly ProtoMethod[]): str
   ];
   const imports = file.imports.map((name) => `import "${name}";\n`).join('');
   return [
-    `// ${file.about} Names and numbers are etcd's.\n// Made from the tables in core/api: see test/serve/server/proto.test.ts.`,
+    `// ${file.about} Names and numbers are etcd's.\n// Generated from the schemas in core/api: see test/serve/server/proto.test.ts.`,
     `\nsyntax = "proto3";\npackage ${file.package};\n${imports === '' ? '' : `\n${imports}`}\n`,
     parts.join('\n'),
   ].join('');
 }
 
-/** Every table that the methods need, each once, in the order in which they are met. */
+/** Returns each schema that the methods use once, in order of first use. */
 function schemasOf(methods: readonly ProtoMethod[]): readonly MessageSchema<unknown>[] {
   const found = new Map<string, MessageSchema<unknown>>();
   const visit = (schema: AnySchema): void => {

@@ -1,14 +1,14 @@
-/** Clients that write and read at once, on members that come and go, and a history of what they saw, as `detcd check` reads it. */
+/** Runs concurrent readers and writers against a cluster and records their history for `detcd check`. */
 import { type Cluster, type ClusterMember, pause } from './cluster.ts';
 
 const registers = ['r0', 'r1', 'r2', 'r3', 'r4'];
 const callMsMax = 2000;
 const restMs = 4;
 
-type Moment = readonly [ns: number, sequence: number];
-/** Unknown: what became of it is open. */
+type Timestamp = readonly [ns: number, sequence: number];
+/** 'unknown' means that the operation may or may not have taken effect. */
 type Outcome = 'ok' | 'fail' | 'unknown';
-type Answer = Readonly<Record<string, unknown>>;
+type GatewayResponse = Readonly<Record<string, unknown>>;
 
 interface GatewayPair {
   readonly key: string;
@@ -19,11 +19,11 @@ interface GatewayPair {
 }
 
 export class RecordedLoad {
-  /** Lines of JSON. */
+  /** The history in JSON Lines. */
   readonly lines: string[] = [JSON.stringify({ type: 'history', format: 'detcd', version: 1 })];
-  /** Keys that are written once, whose write was acknowledged. */
+  /** The write-once keys whose write was acknowledged. */
   readonly acknowledged: string[] = [];
-  /** Operations that certainly happened. */
+  /** The number of successful operations. */
   succeeded = 0;
   private readonly cluster: Cluster;
   private readonly running: Promise<void>[] = [];
@@ -49,7 +49,7 @@ export class RecordedLoad {
       const { members } = this.cluster;
       const member = members[Math.floor(Math.random() * members.length)] as ClusterMember;
       const outcome = await this.one(process, member);
-      // Who never heard is another one from then on.
+      // After an unknown outcome, the client continues as a new process, as in Jepsen.
       if (outcome === 'unknown') process = ++this.processes;
       await pause(restMs);
     }
@@ -64,7 +64,7 @@ export class RecordedLoad {
     return this.get(process, member, key);
   }
 
-  private now(): Moment {
+  private now(): Timestamp {
     return [Math.floor(performance.now() * 1e6), ++this.sequence];
   }
 
@@ -84,8 +84,8 @@ export class RecordedLoad {
 
   get(process: number, member: ClusterMember, key: string): Promise<Outcome> {
     const body = { key: btoa(key) };
-    return this.recorded(process, member, 'kv/range', body, { kind: 'range', key }, (answer) => ({
-      kvs: ((answer['kvs'] ?? []) as readonly GatewayPair[]).map((pair) => ({
+    return this.recorded(process, member, 'kv/range', body, { kind: 'range', key }, (reply) => ({
+      kvs: ((reply['kvs'] ?? []) as readonly GatewayPair[]).map((pair) => ({
         key,
         value: atob(pair.value ?? ''),
         modRevision: Number(pair.mod_revision),
@@ -101,15 +101,15 @@ export class RecordedLoad {
     method: string,
     body: unknown,
     request: { readonly kind: string; readonly key: string; readonly value?: string },
-    responseOf: (answer: Answer) => object,
+    responseOf: (reply: GatewayResponse) => object,
   ): Promise<Outcome> {
     const id = ++this.operations;
     const call = this.now();
     const line = { type: 'operation', id, process, call, request };
     try {
-      const answer = await member.call(method, body, callMsMax);
-      const revision = Number((answer['header'] as { readonly revision: string }).revision);
-      const response = { kind: request.kind, revision, ...responseOf(answer) };
+      const reply = await member.call(method, body, callMsMax);
+      const revision = Number((reply['header'] as { readonly revision: string }).revision);
+      const response = { kind: request.kind, revision, ...responseOf(reply) };
       this.lines.push(JSON.stringify({ ...line, return: this.now(), status: 'ok', response }));
       this.succeeded++;
       return 'ok';

@@ -1,4 +1,6 @@
-/** What etcdctl is told, step by step; `$LEASE` is the last lease that was granted, `$MEMBER` the last member that was added. */
+/**
+ * One etcdctl command. `$LEASE` stands for the last granted lease and `$MEMBER` for the last added member.
+ */
 export interface Step {
   readonly args: readonly string[];
   readonly input?: string;

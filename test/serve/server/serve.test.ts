@@ -14,7 +14,7 @@ import { UnreadResponses } from '../../../core/serve/host/responses.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
 import { GrpcSession } from '../../etcd_grpc.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
 import { freePort } from '../../free_port.ts';
 
 function call<Request, Response>(
@@ -24,9 +24,9 @@ function call<Request, Response>(
 ): Promise<Response> {
   const { path, requestSerialize, responseDeserialize } = methodOf(rpc, 'unary');
   return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, answer) => {
-      if (error === null && answer !== undefined) resolve(answer);
-      else reject(error ?? new Error('no answer'));
+    client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, reply) => {
+      if (error === null && reply !== undefined) resolve(reply);
+      else reject(error ?? new Error('no response'));
     });
   });
 }
@@ -34,14 +34,14 @@ function call<Request, Response>(
 const raw = (bytes: Buffer): Buffer => bytes;
 
 describe('a served member', () => {
-  let detcd: DetcdHere;
+  let detcd: InProcessDetcd;
   let client: Client;
-  let figures = '';
+  let metricsUrl = '';
 
   beforeAll(async () => {
-    figures = `http://127.0.0.1:${await freePort()}`;
-    const args = ['--enable-v2', '--election-timeout=500', `--listen-metrics-urls=${figures}`];
-    detcd = await DetcdHere.start({ args });
+    metricsUrl = `http://127.0.0.1:${await freePort()}`;
+    const args = ['--enable-v2', '--election-timeout=500', `--listen-metrics-urls=${metricsUrl}`];
+    detcd = await InProcessDetcd.start({ args });
     client = new Client(detcd.url.replace('http://', ''), credentials.createInsecure());
   });
   afterAll(async () => {
@@ -49,7 +49,7 @@ describe('a served member', () => {
     await detcd.end();
   });
 
-  it('answers gRPC, JSON and the v2 API on one port', async () => {
+  it('serves gRPC, JSON and the v2 API on one port', async () => {
     await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
     const found = await fetch(`${detcd.url}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
     expect(await found.json()).toMatchObject({ kvs: [{ key: 'YQ==', value: 'MQ==' }] });
@@ -59,20 +59,20 @@ describe('a served member', () => {
     expect(await (await fetch(`${detcd.url}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
   });
 
-  it('keeps zeros behind the end of its log', async () => {
+  it('preallocates zeros after the end of its WAL', async () => {
     await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
     const log = readFileSync(`${detcd.directory}/member/wal/0000000000000000-0000000000000000.wal`);
     expect(log.subarray(-100_000).equals(Buffer.alloc(100_000))).toBe(true);
   });
 
-  it('tells how it does, and nothing else, on the addresses of --listen-metrics-urls', async () => {
-    expect(await (await fetch(`${figures}/health`)).text()).toBe('{"health":"true"}');
-    expect(await (await fetch(`${figures}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
-    const asked = await fetch(`${figures}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
-    expect(asked.status).toBe(404);
+  it('serves only /health and /metrics on --listen-metrics-urls', async () => {
+    expect(await (await fetch(`${metricsUrl}/health`)).text()).toBe('{"health":"true"}');
+    expect(await (await fetch(`${metricsUrl}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+    const rejected = await fetch(`${metricsUrl}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
+    expect(rejected.status).toBe(404);
   });
 
-  it('takes a first request that is larger than what a client may send at once', async () => {
+  it('accepts a first request larger than the initial flow-control window', async () => {
     const session = new GrpcSession(detcd.url);
     const body = encodeMessage(rpcs.put.request, {
       key: fromText('large'),
@@ -82,26 +82,26 @@ describe('a served member', () => {
     session.close();
   });
 
-  it('lets the answers of one sync leave in several turns', async () => {
+  it('spreads the responses of one sync over several turns', async () => {
     const put = { key: fromText('a'), value: fromText('1') };
     let [given, givenAfterTurn] = [0, 0];
-    const answers = Array.from({ length: 200 }, async () => {
+    const requests = Array.from({ length: 200 }, async () => {
       await detcd.served.host.request({ kind: 'put', put }, undefined);
       if (given++ === 100) setImmediate(() => (givenAfterTurn = given));
     });
-    // With a clock that stands still, none has waited too long.
+    // Freeze the clock so that no response becomes overdue.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
-    await Promise.all(answers).finally(() => clock.mockRestore());
+    await Promise.all(requests).finally(() => clock.mockRestore());
     expect(givenAfterTurn).toBeGreaterThan(100);
     expect(givenAfterTurn).toBeLessThan(110);
   });
 
-  it('tells errors with etcd’s codes and texts', async () => {
+  it('returns etcd’s error codes and messages', async () => {
     const wrong = call(client, rpcs.lease_revoke, { ID: 7n as LeaseId });
     await expect(wrong).rejects.toMatchObject({ code: 5, details: 'etcdserver: requested lease not found' });
   });
 
-  it('sends its database in pieces, and its checksum at the end', async () => {
+  it('sends its database in chunks, followed by the checksum', async () => {
     const { path, requestSerialize, responseDeserialize } = methodOf(snapshotRpc, 'serverStream');
     const stream = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, {});
     const pieces: SnapshotResponse[] = [];
@@ -113,7 +113,7 @@ describe('a served member', () => {
     expect(bytes % 4096).toBe(0);
   });
 
-  it('locks for its clients: the second waits for the first', async () => {
+  it('makes a second lock request wait for the first holder', async () => {
     const lock = {
       grpcPath: '/v3lockpb.Lock/Lock',
       request: lockMessages.lockRequest,
@@ -129,9 +129,9 @@ describe('a served member', () => {
     const name = fromText('l');
     const first = await call(client, lock, { name, lease: one ?? 0n });
     let isSecond = false;
-    const second = call(client, lock, { name, lease: two ?? 0n }).then((answer) => {
+    const second = call(client, lock, { name, lease: two ?? 0n }).then((reply) => {
       isSecond = true;
-      return answer;
+      return reply;
     });
     await new Promise((resolve) => setTimeout(resolve, 30));
     expect(isSecond).toBe(false);
@@ -142,10 +142,10 @@ describe('a served member', () => {
     });
   });
 
-  it('tells its health, and what services it has', async () => {
+  it('serves health checks and reflection', async () => {
     const health = await new Promise((resolve, reject) => {
-      client.makeUnaryRequest('/grpc.health.v1.Health/Check', raw, raw, Buffer.alloc(0), (error, answer) =>
-        error === null ? resolve(answer?.toString('hex')) : reject(error),
+      client.makeUnaryRequest('/grpc.health.v1.Health/Check', raw, raw, Buffer.alloc(0), (error, reply) =>
+        error === null ? resolve(reply?.toString('hex')) : reject(error),
       );
     });
     // Field 1, SERVING.
@@ -171,7 +171,7 @@ describe('a served member', () => {
     // Field 7: list the services.
     stream.write(Buffer.from('3a0161', 'hex'));
     const listed = await new Promise<string>((resolve) =>
-      stream.once('data', (answer: Buffer) => resolve(answer.toString('latin1'))),
+      stream.once('data', (reply: Buffer) => resolve(reply.toString('latin1'))),
     );
     stream.cancel();
     stream.on('error', () => undefined);
@@ -182,22 +182,22 @@ describe('a served member', () => {
 });
 
 describe('an entry that can not be applied', () => {
-  /** Puts bytes that are no request into the log, as only a fault or a foreign member does. */
-  function proposeGarbage({ served: { host } }: DetcdHere): void {
+  /** Proposes an undecodable entry, as only a bug or a foreign member would. */
+  function proposeGarbage({ served: { host } }: InProcessDetcd): void {
     const { running } = host.member as unknown as { running: { node: { propose(data: Uint8Array): void } } };
     running.node.propose(Uint8Array.of(0x12, 0xff));
     void host.request({ kind: 'put', put: { key: fromText('a') } }, undefined);
   }
 
-  it('ends the member with a sentence that names it, and can be passed over, as no other can', async () => {
+  it('stops the member with an error that names it, and is the only entry that can be skipped', async () => {
     const root = scratchDirectory();
     const directory = join(root, 'data');
-    const start = (...args: string[]): Promise<DetcdHere> =>
-      DetcdHere.start({ directory, args: ['--heartbeat-interval=10', '--election-timeout=50', ...args] });
-    const over = async ({ served }: DetcdHere): Promise<void> => {
+    const start = (...args: string[]): Promise<InProcessDetcd> =>
+      InProcessDetcd.start({ directory, args: ['--heartbeat-interval=10', '--election-timeout=50', ...args] });
+    const over = async ({ served }: InProcessDetcd): Promise<void> => {
       while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
     };
-    /** What it says as it ends: some are ready before they come to the entry. */
+    /** Returns the member's final error. It may become ready before it reaches the entry. */
     const endOf = async (...args: string[]): Promise<string> => {
       try {
         const member = await start(...args);
@@ -216,7 +216,7 @@ describe('an entry that can not be applied', () => {
       expect(text).toMatch(/^of term \d+ \(v2 request\) can't be applied: .*--skip-entry=\d+ \(docs/);
       await first.stop();
       expect(await endOf()).toContain(`entry ${index} of term`);
-      expect(await endOf('--skip-entry=3')).toContain(`the one over which it ended is ${index}`);
+      expect(await endOf('--skip-entry=3')).toContain(`the entry that failed is ${index}`);
       for (const args of [[`--skip-entry=${index}`], []]) {
         const next = await start(...args);
         await expect.poll(() => next.lines.join('')).toContain(`entry ${index} of term`);
@@ -229,31 +229,31 @@ describe('an entry that can not be applied', () => {
   });
 });
 
-describe('a client that does not read its answers', () => {
-  it('gets no more lists than there is room for', () => {
+describe('a client that does not read its responses', () => {
+  it('is rejected once its unread responses exceed the limit', () => {
     const kv = { key: 'k', value: 'v'.repeat(unreadBytesMax / 1024) };
     const kvs = Array.from({ length: 1000 }, () => kv);
     const host = {
       unread: new UnreadResponses(),
-      call: (_request: unknown, _token: unknown, answer: (response: unknown) => void) =>
-        answer({ kind: 'range', range: { kvs } }),
+      call: (_request: unknown, _token: unknown, reply: (response: unknown) => void) =>
+        reply({ kind: 'range', range: { kvs } }),
     };
     const methods = memberMethods(host as never, { ofCall: () => undefined } as never, undefined as never);
     const range = methods.find(({ definition }) => definition.path === rpcs.range.grpcPath);
-    const [socket, told] = [{}, [] as string[]];
+    const [socket, outcomes] = [{}, [] as string[]];
     for (let i = 0; i < 4; i++) {
-      const asking = {
+      const fakeCall = {
         socket,
         headers: {},
         isOpen: true,
-        answer: () => told.push('answer'),
-        end: ({ message }: Error) => told.push(message),
+        respond: () => outcomes.push('response'),
+        end: ({ message }: Error) => outcomes.push(message),
         whenFlushed: () => undefined,
       } as unknown as Call;
-      range?.begin(asking);
-      asking.onRequest({ key: 'k' });
+      range?.begin(fakeCall);
+      fakeCall.onRequest({ key: 'k' });
     }
     const refused = 'etcdserver: too many requests';
-    expect(told).toEqual(['answer', 'answer', refused, refused]);
+    expect(outcomes).toEqual(['response', 'response', refused, refused]);
   });
 });

@@ -10,7 +10,7 @@ export interface Ended {
   readonly log: string;
 }
 
-/** `detcd serve` as a person starts it: the built program, in a process of its own. */
+/** Runs the built `detcd serve` in a child process. */
 export class ServeProcess {
   private readonly child: ChildProcess;
   private readonly ended: Promise<Ended>;
@@ -39,7 +39,7 @@ export class ServeProcess {
     }
   }
 
-  /** What it has logged so far. */
+  /** The log output so far. */
   get written(): string {
     return this.log;
   }

@@ -19,21 +19,21 @@ function framed(message: Message): Uint8Array {
   return Buffer.concat([bigEndian64(bytes.length), bytes]);
 }
 
-/** What the member was told. */
-let told: string[] = [];
+/** The calls that the fake member received. */
+let calls: string[] = [];
 let refused: string | null = null;
 let takes = true;
 let server: Server;
 
 beforeEach(async () => {
-  [told, refused, takes] = [[], null, true];
+  [calls, refused, takes] = [[], null, true];
   const receipt = {
-    write: (bytes: Uint8Array) => void (bytes.length > 0 && told.push(`write ${bytes.length}`)),
-    finish: (tell: (reason: string | null) => void) => {
-      told.push('finish');
-      tell(refused);
+    write: (bytes: Uint8Array) => void (bytes.length > 0 && calls.push(`write ${bytes.length}`)),
+    finish: (done: (reason: string | null) => void) => {
+      calls.push('finish');
+      done(refused);
     },
-    abort: () => void told.push('abort'),
+    abort: () => void calls.push('abort'),
   };
   const handler = { receiveSnapshot: () => (takes ? receipt : null) };
   server = createServer((request, response) =>
@@ -53,26 +53,26 @@ async function post(...parts: readonly Uint8Array[]): Promise<string> {
   return `${response.status} ${(await response.text()).trim()}`.trim();
 }
 
-describe('a snapshot that is posted', () => {
-  it('goes to the disk as it comes, and is answered when raft has it', async () => {
+describe('a posted snapshot', () => {
+  it('streams to disk and gets a response once Raft has it', async () => {
     expect(await post(framed(snap), new Uint8Array(1_000_000))).toBe('204');
-    expect(told.length).toBeGreaterThan(3);
-    expect(told.at(-1)).toBe('finish');
-    const sizes = told.slice(0, -1).map((line) => Number(line.slice('write '.length)));
+    expect(calls.length).toBeGreaterThan(3);
+    expect(calls.at(-1)).toBe('finish');
+    const sizes = calls.slice(0, -1).map((line) => Number(line.slice('write '.length)));
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBe(1_000_000);
   });
 
-  it('is refused with the reason when it is no database', async () => {
+  it('is rejected with the reason if the database is invalid', async () => {
     refused = 'no database';
     expect(await post(framed(snap), new Uint8Array(10))).toBe('500 failed to save KV snapshot (no database)');
   });
 
-  it('is refused while the member takes nothing', async () => {
+  it('is rejected while the member is not ready', async () => {
     takes = false;
     expect(await post(framed(snap), new Uint8Array(10))).toBe('503 not ready');
   });
 
-  it('that is too short, too long or something else is answered as etcd 3.4 does', async () => {
+  it('gets etcd 3.4’s response if it is truncated, too long or of the wrong type', async () => {
     const cut = framed(snap);
     const short = '400 failed to decode raft message (unexpected EOF)';
     expect(await post()).toBe('400 failed to decode raft message (EOF)');
@@ -85,18 +85,18 @@ describe('a snapshot that is posted', () => {
       /^400 failed to decode raft message \(.+\)$/,
     );
     expect(await post(framed(beat), new Uint8Array(10))).toBe('400 wrong raft message type');
-    expect(told).toEqual([]);
+    expect(calls).toEqual([]);
   });
 
-  it('whose sender is gone in the middle is removed', async () => {
+  it('is aborted if the sender disconnects', async () => {
     const { port } = server.address() as AddressInfo;
     const socket = connect(port, '127.0.0.1');
     const body = Buffer.concat([framed(snap), new Uint8Array(100)]);
     socket.write(`POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length + 1}\r\n\r\n`);
     socket.write(body);
-    while (told.length === 0) await new Promise((resolve) => setTimeout(resolve, 2));
+    while (calls.length === 0) await new Promise((resolve) => setTimeout(resolve, 2));
     socket.destroy();
-    while (told.length < 2) await new Promise((resolve) => setTimeout(resolve, 2));
-    expect(told).toEqual(['write 100', 'abort']);
+    while (calls.length < 2) await new Promise((resolve) => setTimeout(resolve, 2));
+    expect(calls).toEqual(['write 100', 'abort']);
   });
 });

@@ -5,8 +5,8 @@ import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { makeCertificates } from './certificates.ts';
-import { DetcdHere } from './detcd_here.ts';
-import { type Ran, runEtcdctl } from './etcdctl.ts';
+import { InProcessDetcd } from './in_process_detcd.ts';
+import { type CommandResult, runEtcdctl } from './etcdctl.ts';
 
 const root = scratchDirectory();
 const file = (name: string): string => join(root, name);
@@ -24,8 +24,8 @@ describe.runIf(hasEtcd)('TLS', () => {
   beforeAll(() => makeCertificates(root, ['server', 'ann', 'root']));
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-  it('with given certificates: gRPC and HTTP on one port, for clients with a certificate', async () => {
-    const detcd = await DetcdHere.start({
+  it('serves gRPC and HTTP on one port, only to clients with a certificate', async () => {
+    const detcd = await InProcessDetcd.start({
       scheme: 'https',
       args: [
         '--bcrypt-cost=4',
@@ -36,12 +36,12 @@ describe.runIf(hasEtcd)('TLS', () => {
       ],
     });
     try {
-      const as = (who: string, ...args: string[]): Promise<Ran> =>
+      const as = (user: string, ...args: string[]): Promise<CommandResult> =>
         runEtcdctl([
           `--endpoints=${detcd.url}`,
           `--cacert=${file('ca.pem')}`,
-          `--cert=${file(`${who}.pem`)}`,
-          `--key=${file(`${who}.key`)}`,
+          `--cert=${file(`${user}.pem`)}`,
+          `--key=${file(`${user}.key`)}`,
           ...args,
         ]);
       expect((await as('ann', 'put', 'a', '1')).out).toBe('OK\n');
@@ -84,11 +84,11 @@ describe.runIf(hasEtcd)('TLS', () => {
     }
   });
 
-  it('with a certificate that it makes itself, the same after a restart', async () => {
+  it('generates a self-signed certificate and reuses it after a restart', async () => {
     const directory = file('auto');
     const names: string[] = [];
     for (let start = 0; start < 2; start++) {
-      const detcd = await DetcdHere.start({ directory, scheme: 'https', args: ['--auto-tls'] });
+      const detcd = await InProcessDetcd.start({ directory, scheme: 'https', args: ['--auto-tls'] });
       const cert = join(directory, 'fixtures/client/cert.pem');
       const { out, err } = await runEtcdctl([
         `--endpoints=${detcd.url}`,
@@ -98,7 +98,7 @@ describe.runIf(hasEtcd)('TLS', () => {
         '1',
       ]);
       expect(out, err).toBe('OK\n');
-      // As curl does, who can speak both.
+      // Offer both protocols, as curl does.
       expect(await protocolOf(detcd.url, readFileSync(cert, 'utf8'), ['h2', 'http/1.1'])).toBe('http/1.1');
       names.push(readFileSync(cert, 'utf8'));
       await detcd.stop();
@@ -107,7 +107,7 @@ describe.runIf(hasEtcd)('TLS', () => {
   });
 });
 
-/** What the server chooses of these (ALPN). */
+/** Returns the protocol that the server selects with ALPN. */
 function protocolOf(url: string, ca: string, offered: string[]): Promise<string | false | null> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve, reject) => {

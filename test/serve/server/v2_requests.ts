@@ -1,12 +1,12 @@
-/** Requests of the v2 API, in an order in which each finds what the earlier ones left. */
-export interface V2Asked {
+/** One HTTP request. The lists below are ordered: later requests depend on earlier ones. */
+export interface HttpRequestSpec {
   readonly method: string;
   readonly path: string;
   /** A form, or JSON if it begins with a brace. */
   readonly body?: string;
 }
 
-const asked = (line: string): V2Asked => {
+const parseRequest = (line: string): HttpRequestSpec => {
   const [method = '', path = '', body] = line.split(' ');
   return { method, path, ...(body === undefined ? {} : { body }) };
 };
@@ -141,6 +141,6 @@ const others = [
   'POST /v3/lock/unlock {"key":"bA=="}',
 ] as const;
 
-export const v2Requests = keys.map(asked);
-export const v2Membership = members.map(asked);
-export const gatewayRequests = others.map(asked);
+export const v2Requests = keys.map(parseRequest);
+export const v2Membership = members.map(parseRequest);
+export const gatewayRequests = others.map(parseRequest);

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
 import { batchOperationsMax } from '../../../core/limits.ts';
-import type { Backend, Reading } from '../../../core/storage/backend/backend.ts';
+import type { Backend, BackendReader } from '../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
 import { readDatabase } from '../../../core/storage/backend/database.ts';
 import { bytes, contentOfFile, directory, numbered, path, stepToken, StorageBench, text } from './support.ts';
@@ -21,9 +21,9 @@ function remove(backend: Backend, key: string): void {
   backend.unlock();
 }
 
-function pairs(reading: Reading, bucket = keyBucket, low = '', high?: string): string[] {
+function pairs(reader: BackendReader, bucket = keyBucket, low = '', high?: string): string[] {
   const found: string[] = [];
-  reading.visit(bucket, text(low), high === undefined ? undefined : text(high), (key, value) => {
+  reader.visit(bucket, text(low), high === undefined ? undefined : text(high), (key, value) => {
     found.push(`${key}=${fromBytes(value)}`);
     return true;
   });
@@ -59,7 +59,7 @@ describe('a batch', () => {
     expect(contentOfFile(bench.file())).toEqual(['key/ sequence 0', 'key/a=1']);
   });
 
-  it('is committed when it holds as many operations as allowed, 10,000 unless told otherwise', () => {
+  it('is committed when it reaches the operation limit, 10,000 by default', () => {
     expect(batchOperationsMax).toBe(10_000);
     const { bench, backend } = opened(4);
     for (const key of ['a', 'b']) put(backend, key, '1');
@@ -71,7 +71,7 @@ describe('a batch', () => {
     expect(contentOfFile(bench.file())).toEqual(['key/ sequence 0', 'key/a=1', 'key/b=1', 'key/c=1']);
   });
 
-  it('fills while the one before is under way, and follows it', () => {
+  it('fills during the previous commit and is committed after it', () => {
     const { bench, backend } = opened();
     put(backend, 'a', '1');
     backend.commit(10);
@@ -84,11 +84,11 @@ describe('a batch', () => {
     expect(contentOfFile(bench.file())).toEqual(['key/ sequence 0', 'key/a=1']);
     bench.settle();
     expect(bench.done).toEqual([10, 11]);
-    // What came after the second commit was asked for belongs to it all the same: it had not started.
+    // The second commit had not started yet, so it includes the write made after it was requested.
     expect(contentOfFile(bench.file())).toHaveLength(4);
   });
 
-  it('a token completes at once when all is durable, and with the commit under way when nothing is new', () => {
+  it('with nothing new, a token completes immediately or with the commit in progress', () => {
     const { bench, backend } = opened();
     backend.commit(10);
     bench.settle();
@@ -114,18 +114,18 @@ describe('a batch', () => {
     }
   });
 
-  it('its lock is held by one, and not while a commit starts', () => {
+  it('has an exclusive lock that prevents commits', () => {
     const { backend } = opened();
     backend.lock();
-    expect(() => backend.lock()).toThrow(/lock is free/);
-    expect(() => backend.commit()).toThrow(/under the batch lock/);
+    expect(() => backend.lock()).toThrow(/lock must be free/);
+    expect(() => backend.commit()).toThrow(/cannot commit while the batch lock is held/);
     backend.unlock();
-    expect(() => backend.unlock()).toThrow(/lock is held/);
+    expect(() => backend.unlock()).toThrow(/lock must be held/);
   });
 });
 
 describe('readers', () => {
-  it('see what was unlocked, committed or not, and not what is under the lock', () => {
+  it('see unlocked writes, committed or not, but not writes under the lock', () => {
     const { bench, backend } = opened();
     put(backend, 'a', '1');
     const tx = backend.lock();
@@ -159,7 +159,7 @@ describe('readers', () => {
     expect(readPairs(backend)).toEqual(['a=again', 'c=3']);
   });
 
-  it('keep what they saw through writes, commits and a defragmentation', () => {
+  it('keep their view across writes, commits and a defragmentation', () => {
     const { bench, backend } = opened();
     put(backend, 'b', '1');
     put(backend, 'd', '1');
@@ -182,7 +182,7 @@ describe('readers', () => {
     expect(backend.openReaders).toBe(0);
   });
 
-  it('read ranges, stop when told, and take a missing bucket for an empty one', () => {
+  it('read ranges, stop early, and treat a missing bucket as empty', () => {
     const { backend } = opened();
     for (const key of ['a', 'b', 'c', 'd']) put(backend, key, '1');
     backend.commit();
@@ -207,7 +207,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.tuple(
   fc.nat(25),
 );
 
-it('what a reader sees is what the batch sees, whenever commits come', () => {
+it('readers see the same data as the batch, regardless of commit timing', () => {
   fc.assert(
     fc.property(fc.array(anyOperation, { maxLength: 60 }), (operations) => {
       const { bench, backend } = opened(20);
@@ -231,7 +231,7 @@ it('what a reader sees is what the batch sees, whenever commits come', () => {
 });
 
 describe('size and hash', () => {
-  it('a defragmentation gives back what deletes freed, and leaves the content as it was', () => {
+  it('a defragmentation reclaims deleted space and preserves the content', () => {
     const { bench, backend } = opened();
     for (let i = 0; i < 2000; i++) put(backend, numbered(i), 'x'.repeat(100));
     backend.commit();
@@ -264,7 +264,7 @@ describe('size and hash', () => {
     backend.audit();
   });
 
-  it('a defragmentation fills pages to nine tenths: it copies keys in order', () => {
+  it('a defragmentation fills pages to 90%', () => {
     const { bench, backend } = opened();
     for (let i = 0; i < 2000; i++) put(backend, numbered(i), 'x'.repeat(73));
     backend.defragment();
@@ -286,7 +286,7 @@ describe('size and hash', () => {
     expect(files[0]).toEqual(files[1]);
   });
 
-  it('the hash is that of the content, not of its way to the disk', () => {
+  it('the hash depends only on the content, not on write order or commits', () => {
     const { bench, backend } = opened();
     const other = opened().backend;
     for (const key of ['a', 'b', 'c']) put(backend, key, '1');
@@ -310,7 +310,7 @@ describe('size and hash', () => {
     const received = new StorageBench();
     received.install(file);
     expect(received.backend().hash()).toBe(backend.hash());
-    // Both metas are good: one lost sector does not lose the snapshot.
+    // Both metas are valid, so the snapshot survives losing one.
     file.fill(0, 0, 4096);
     expect(contentOfFile(file)).toHaveLength(4);
     bench.settle();
@@ -318,7 +318,7 @@ describe('size and hash', () => {
 });
 
 describe('errors', () => {
-  it('a failed sync leaves the file at the commit before', () => {
+  it('a failed sync leaves the file at the previous commit', () => {
     const { bench, backend } = opened();
     put(backend, 'a', '1');
     backend.commit();

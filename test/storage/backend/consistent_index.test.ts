@@ -22,7 +22,7 @@ function apply(backend: Backend, index: ConsistentIndex, at: number): void {
   backend.unlock();
 }
 
-/** Index, term, and the number of entries whose data is there, as a restart after this moment would find them. */
+/** Returns the index, term and number of applied entries that a restart would find now. */
 function found(bench: StorageBench): [number, number, number] {
   const index = new ConsistentIndex();
   const again = new StorageBench();
@@ -49,8 +49,9 @@ describe('the consistent index', () => {
     expect(stored?.get(text('term'))).toEqual(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 3));
   });
 
-  // etcd 13766: the index was counted before the apply held the batch lock; a commit in between saved it without the data.
-  it('of an entry whose apply has not begun is not saved', () => {
+  // etcd 13766: the index advanced before the apply took the batch lock, so a commit could save it without
+  // the data.
+  it('is not saved for an entry whose apply has not started', () => {
     const { bench, index, backend } = opened();
     apply(backend, index, 1);
     index.stage({ index: 2, term: 3 });
@@ -67,8 +68,9 @@ describe('the consistent index', () => {
     expect(found(bench)).toEqual([2, 3, 3]);
   });
 
-  // etcd 14685: a defragmentation committed the data without the index, and a restart applied the entries twice.
-  it('is saved on every way a commit comes about', () => {
+  // etcd 14685: a defragmentation committed the data without the index, and a restart applied the entries
+  // twice.
+  it('is saved by every kind of commit', () => {
     const ways: readonly ((backend: Backend) => void)[] = [
       (backend) => backend.onInterval(),
       (backend) => backend.commit(),
@@ -93,7 +95,7 @@ describe('the consistent index', () => {
     }
   });
 
-  it('goes with a snapshot, and a commit is forced for it alone', () => {
+  it('is included in a snapshot, and is saved alone only by a forced commit', () => {
     const { bench, index, backend } = opened();
     apply(backend, index, 1);
     const again = new StorageBench();
@@ -113,7 +115,7 @@ describe('the consistent index', () => {
     expect(found(bench)).toEqual([2, 4, 1]);
   });
 
-  it('that is saved already costs no commit', () => {
+  it('causes no write if it is already saved', () => {
     const { bench, index, backend } = opened();
     apply(backend, index, 1);
     backend.commit();
@@ -124,7 +126,7 @@ describe('the consistent index', () => {
     expect(bench.file()).toEqual(before);
   });
 
-  it('of 0 is never saved, and none goes back', () => {
+  it('is never saved as 0 and never decreases', () => {
     const { bench, index, backend } = opened();
     backend.lock().put(keyBucket, text('other'), bytes(''));
     backend.unlock();
@@ -132,6 +134,6 @@ describe('the consistent index', () => {
     bench.settle();
     expect(readDatabase(bench.file()).root.bucket(meta)).toBeUndefined();
     index.stage({ index: 5, term: 1 });
-    expect(() => index.stage({ index: 4, term: 1 })).toThrow(/ascend/);
+    expect(() => index.stage({ index: 4, term: 1 })).toThrow(/must not decrease/);
   });
 });

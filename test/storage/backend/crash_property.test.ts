@@ -7,10 +7,10 @@ import type { CrashMode } from '../../../sim/world/disk/faults.ts';
 import { runs } from '../../runs.ts';
 import { bytes, contentOfFile, numbered, path, stepToken, StorageBench, text } from './support.ts';
 
-/** Power goes away between two writes. */
+/** Simulates a power failure between two disk operations. */
 class PowerLoss extends Error {}
 
-/** Passes everything on until its writes are used up. */
+/** A disk that throws PowerLoss after `writesLeft` operations. */
 class FailingDisk implements Disk {
   writesLeft = Infinity;
   private readonly disk: Disk;
@@ -63,7 +63,7 @@ type Step =
   | { readonly kind: 'write'; readonly changes: readonly (readonly [number, number])[] }
   | { readonly kind: 'commit' | 'defragment' | 'read' }
   | { readonly kind: 'settle'; readonly count: number }
-  /** Power goes after so many more disk operations. */
+  /** The power fails after `writesLeft` more disk operations. */
   | { readonly kind: 'crash'; readonly mode: CrashMode; readonly writesLeft: number };
 
 const anyStep: fc.Arbitrary<Step> = fc.oneof(
@@ -106,14 +106,14 @@ class Run {
   readonly bench: StorageBench;
   private disk: FailingDisk;
   private backend: Backend;
-  /** What has been written, the first without a bucket; commits make one of them durable. */
+  /** The model's state after each write, starting with the empty database. */
   private states: Model[] = [new Map()];
-  /** Index of the newest state that is known to be durable; -1: not even the file is. */
+  /** Index of the newest state known to be durable, or -1 if the file itself is not durable yet. */
   private durable = -1;
-  /** States that a commit may have been made of. */
+  /** Indexes of the states at which a commit may have started. */
   private readonly boundaries = new Set<number>();
-  /** What a token of a commit promises. */
-  private readonly promised = new Map<number, number>();
+  /** For each commit token, the index of the state that is durable when it completes. */
+  private readonly stateByToken = new Map<number, number>();
   private nextToken = 100;
   private views: { readonly view: ReturnType<Backend['read']>; readonly state: Model }[] = [];
   readonly seen: Record<'lost' | 'kept' | 'cut' | 'again' | 'defragmented', number>;
@@ -145,7 +145,7 @@ class Run {
     else if (step.kind === 'read') this.views.push({ view: this.backend.read(), state: this.newest });
     else if (step.kind === 'settle') this.settle(step.count);
     else if (step.kind === 'crash') this.crash(step.mode, step.writesLeft);
-    else this.promise((token) => this.backend[step.kind](token));
+    else this.submitTracked((token) => this.backend[step.kind](token));
   }
 
   private write(changes: readonly (readonly [number, number])[]): void {
@@ -167,9 +167,9 @@ class Run {
     this.backend.unlock();
   }
 
-  private promise(submit: (token: number) => void): void {
+  private submitTracked(submit: (token: number) => void): void {
     const token = this.nextToken++;
-    this.promised.set(token, this.states.length - 1);
+    this.stateByToken.set(token, this.states.length - 1);
     submit(token);
   }
 
@@ -178,7 +178,7 @@ class Run {
     this.bench.done.length = 0;
     this.bench.settle(count);
     for (const token of this.bench.done)
-      this.durable = Math.max(this.durable, this.promised.get(token) ?? -1);
+      this.durable = Math.max(this.durable, this.stateByToken.get(token) ?? -1);
     if (this.backend.settled) this.durable = this.states.length - 1;
     this.backend.audit();
     if (this.backend.sizeBytes < before) this.seen.defragmented++;
@@ -197,7 +197,7 @@ class Run {
   private crash(mode: CrashMode, writesLeft: number): void {
     this.disk.writesLeft = writesLeft;
     try {
-      // Whatever is on its way goes on until the power does.
+      // Keep committing until the power fails.
       this.backend.commit();
       this.settle(6);
     } catch (error) {
@@ -206,7 +206,7 @@ class Run {
     }
     this.bench.crash(mode);
     this.bench.host.scheduled.length = 0;
-    this.promised.clear();
+    this.stateByToken.clear();
     this.views = [];
     if (this.bench.disk.sizeBytes(path) < 0) {
       expect(this.durable).toBe(-1);
@@ -216,7 +216,7 @@ class Run {
     }
     const content = this.contentAfter();
     this.keep(content);
-    // A crash during the recovery changes nothing; nor does one after it.
+    // A crash during or after recovery must not change the content.
     this.backend = this.open();
     this.bench.crash(mode);
     this.bench.host.scheduled.length = 0;
@@ -233,7 +233,10 @@ class Run {
     return contentOfFile(this.bench.file());
   }
 
-  /** The content must be that of a state, and not of one before what was promised. */
+  /**
+   * Checks that the content equals a committed state no older than the durable one, and continues from that
+   * state.
+   */
   private keep(content: readonly string[]): void {
     for (let index = this.states.length - 1; index >= Math.max(0, this.durable); index--) {
       const state = this.states[index] as Model;
@@ -248,11 +251,11 @@ class Run {
       this.durable = 0;
       return;
     }
-    throw new Error(`the content is none of the states from ${this.durable} to ${this.states.length - 1}`);
+    throw new Error(`the content matches none of the states from ${this.durable} to ${this.states.length - 1}`);
   }
 }
 
-it('a crash between any two writes leaves the last durable commit or the one under way, and every page in one use', () => {
+it('a crash at any write leaves the last durable commit or the one in progress, with no page lost or used twice', () => {
   const seen = { lost: 0, kept: 0, cut: 0, again: 0, defragmented: 0 };
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), fc.nat(), (steps, seed) => {
@@ -262,6 +265,6 @@ it('a crash between any two writes leaves the last durable commit or the one und
     }),
     { numRuns: runs(40, 1500) },
   );
-  // The property would be empty if these did not happen.
+  // The property would be vacuous if these cases did not occur.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(3);
 });

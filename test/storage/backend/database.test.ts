@@ -26,7 +26,7 @@ function filled(): { bench: StorageBench; database: Database } {
 }
 
 describe('a commit', () => {
-  it('syncs its data pages before it writes its meta, and that before it is done', () => {
+  it('syncs its data pages before writing its meta, and syncs the meta before completing', () => {
     const { bench, database } = filled();
     bench.host.lines.length = 0;
     submit(database, 'a');
@@ -49,7 +49,7 @@ describe('a commit', () => {
     expect([database.idle, database.durableTxid]).toEqual([true, txid]);
   });
 
-  it('can be read and built upon while it is under way, but not joined by another', () => {
+  it('allows reads and a new transaction while in progress, but not a second commit', () => {
     const { bench, database } = filled();
     submit(database, 'a');
     const reader = database.read();
@@ -57,17 +57,17 @@ describe('a commit', () => {
     reader.end();
     const next = database.write();
     next.root.bucket(bucketName)?.put(numbered(10), bytes('next'));
-    expect(() => database.commit(next)).toThrow(/one commit at a time/);
+    expect(() => database.commit(next)).toThrow(/another commit is in progress/);
     bench.settle();
     database.commit(next);
     bench.settle();
     expect(contentOfFile(bench.file())).toContain(`bucket/${numbered(10)}=next`);
-    expect(() => database.commit(next)).toThrow(/starts from the newest state/);
+    expect(() => database.commit(next)).toThrow(/must start from the newest state/);
   });
 });
 
-describe('pages that a commit gives up', () => {
-  it('are used again by the next but one, so that the file stays small', () => {
+describe('pages freed by a commit', () => {
+  it('are reused by later commits, so the file stops growing', () => {
     const { bench, database } = filled();
     const sizes: number[] = [];
     for (let i = 0; i < 10; i++) {
@@ -79,7 +79,7 @@ describe('pages that a commit gives up', () => {
     expect(new Set(sizes.slice(2)).size).toBe(1);
   });
 
-  it('stay as long as a reader can see them', () => {
+  it('are not reused while a reader can see them', () => {
     const { bench, database } = filled();
     const before = contentOfFile(bench.file());
     const reader = database.read();
@@ -98,10 +98,10 @@ describe('pages that a commit gives up', () => {
       bench.settle();
     }
     expect(database.meta.highWater).toBe(grown);
-    expect(() => reader.end()).toThrow(/ends once/);
+    expect(() => reader.end()).toThrow(/has already ended/);
   });
 
-  it('a reader of the newest state does not hold back those of older ones', () => {
+  it('are released per transaction and allocated lowest first', () => {
     const freelist = new Freelist([9]);
     freelist.freeLater(5, 20, 3);
     freelist.freeLater(6, 30, 1);
@@ -122,7 +122,7 @@ describe('pages that a commit gives up', () => {
 });
 
 describe('opening', () => {
-  it('makes a file that appears under its name only when it is complete', () => {
+  it('creates a file that gets its final name only when it is complete', () => {
     const bench = new StorageBench();
     bench.database();
     expect(bench.disk.list(directory)).toEqual(['db.tmp.0']);
@@ -131,7 +131,7 @@ describe('opening', () => {
     expect(contentOfFile(bench.file())).toEqual([]);
   });
 
-  it('removes what an earlier attempt at a new file left', () => {
+  it('removes leftover temporary files', () => {
     const { bench } = filled();
     for (const name of ['db.tmp.0', 'db.tmp.12345']) bench.write(`${directory}/${name}`, 0, 'left');
     bench.write(`${directory}/db.broken`, 0, 'kept');
@@ -139,12 +139,12 @@ describe('opening', () => {
     expect(bench.disk.list(directory)).toEqual(['db', 'db.broken']);
   });
 
-  it('syncs what it found before anything is written: it may have been in the page cache only', () => {
+  it('syncs an existing file before any commit, since it may be only in the page cache', () => {
     const { bench, database } = filled();
     const content = contentOfFile(bench.file());
     submit(database, 'a');
     bench.settle(1);
-    // The process ends here and the machine does not: the new meta is in the cache.
+    // The process crashes but the machine does not, so the new meta is only in the page cache.
     bench.host.scheduled.length = 0;
     const again = new StorageBench();
     again.disk = bench.disk;
@@ -152,11 +152,11 @@ describe('opening', () => {
     const reopened = again.database();
     expect(reopened.meta.txid).toBe(database.meta.txid);
     expect([reopened.idle, reopened.durableTxid]).toEqual([false, database.meta.txid - 1]);
-    expect(() => reopened.commit(reopened.write())).toThrow(/one commit at a time/);
+    expect(() => reopened.commit(reopened.write())).toThrow(/another commit is in progress/);
     expect(contentOfFile(bench.file())).not.toEqual(content);
   });
 
-  it('falls back to the older state when the newest meta is damaged, and refuses when both are', () => {
+  it('falls back to the older state if the newest meta is corrupt, and fails if both are', () => {
     const { bench, database } = filled();
     const older = contentOfFile(bench.file());
     submit(database, 'a');
@@ -172,14 +172,14 @@ describe('opening', () => {
     expect(() => bench.database()).toThrow(BackendError);
   });
 
-  it('refuses a file that is shorter than its meta says, and a page that is used twice', () => {
+  it('rejects a truncated file and a page that is used twice', () => {
     const { bench, database } = filled();
     const file = bench.file();
     expect(() => contentOfFile(file.subarray(0, file.length - 4096))).toThrow(/pages, found a file/);
     const { meta } = database;
     const doubled = file.slice();
     const header = Buffer.from(doubled.buffer);
-    // The last child of the bucket's root branch becomes the first one again.
+    // Point the last child of the bucket's root branch at the first child's page.
     const reader = database.read();
     const cursor = reader.root.cursor();
     expect(cursor.first()).toBe(true);
@@ -193,7 +193,7 @@ describe('opening', () => {
     expect(meta.highWater * 4096).toBeLessThanOrEqual(file.length);
   });
 
-  it('takes over a file with a stored freelist, and gives its page back', () => {
+  it('opens a file with a stored freelist and frees its page', () => {
     const { bench, database } = filled();
     const { meta } = database;
     const list = Buffer.alloc(4096);

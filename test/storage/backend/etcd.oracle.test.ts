@@ -124,7 +124,7 @@ describe.runIf(hasEtcd)('we read the databases of a real etcd', () => {
     expect(root.bucket(Buckets.lease)?.cursor().first()).toBe(true);
   });
 
-  it('and we go on writing into it, so that etcdctl still accepts it', () => {
+  it('etcdctl still accepts the file after detcd writes to it', () => {
     const bench = new StorageBench();
     bench.install(file);
     const before = contentOf(readDatabase(file).root).length;
@@ -166,12 +166,12 @@ describe.runIf(hasEtcd)('a real etcd works on our databases', () => {
     backend.defragment();
     bench.settle();
     const own = backend.sizeBytes / 4096;
-    // Theirs has the pages of an empty file besides: the first root and a freelist.
+    // etcd's file also has the pages of an empty database: the initial root and a freelist.
     expect(theirs - own).toBeGreaterThanOrEqual(0);
     expect(theirs - own).toBeLessThanOrEqual(4);
   });
 
-  it('it serves them, every key at its revision, takes writes, compacts and defragments', async () => {
+  it('it serves every key at its revision, accepts writes, compacts and defragments', async () => {
     const { bench } = ours();
     const file = await withEtcd({ snapshot: bench.file() }, async (etcd) => {
       const all = { key: btoa('k'), range_end: btoa('l') };
@@ -194,7 +194,7 @@ describe.runIf(hasEtcd)('a real etcd works on our databases', () => {
       await etcd.stop();
       return etcd.database();
     });
-    // And back: what etcd made of our file opens here.
+    // detcd can open the file that etcd has modified.
     bench.install(file);
     const backend = bench.backend();
     bench.settle();

@@ -1,4 +1,4 @@
-/** What etcd's tool says of database files. */
+/** The output of `etcdctl snapshot status`. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { etcdctl, scratchDirectory } from '../../etcd_process.ts';
@@ -23,7 +23,7 @@ function withCopy<T>(file: Uint8Array, name: string, work: (directory: string, p
   }
 }
 
-/** What `etcdctl snapshot status` says of a database file, pages and all; throws if it refuses the file. */
+/** Runs `etcdctl snapshot status`, which also checks every page. Throws if etcdctl rejects the file. */
 export function snapshotStatus(file: Uint8Array): SnapshotStatus {
   return withCopy(file, 'db', (_directory, path) => {
     return JSON.parse(etcdctl('snapshot', 'status', path, '-w', 'json')) as SnapshotStatus;

@@ -26,7 +26,10 @@ function sample(): Uint8Array {
   return compactCopy(transaction.root, 9, pageBytes).bytes();
 }
 
-/** Where no checksum tells: keys and values, and the sizes of a leaf's last element. 1 for each such byte. */
+/**
+ * Marks with 1 the bytes that only a checksum could protect: keys, values and the sizes of a leaf's last
+ * element.
+ */
 function unprotectedBytes(file: Uint8Array): Uint8Array {
   const marks = new Uint8Array(file.length);
   for (let page = 2; page * pageBytes < file.length;) {
@@ -53,10 +56,10 @@ function outcome(file: Uint8Array, content: string): 'harmless' | 'detected' | '
   }
 }
 
-/** Of the bits of a file one in so many is flipped. */
+/** Every `bitStep`th bit is flipped. */
 const bitStep = isThorough ? 1 : 5;
 
-/** Flips bits of a file and returns where wrong data passed for right. */
+/** Flips bits one at a time and returns the positions that caused silent corruption. */
 function silentFlips(file: Uint8Array): { readonly byte: number; readonly place: string }[] {
   const content = contentOfFile(file).join('\n');
   const seen = { harmless: 0, detected: 0, silent: 0 };
@@ -83,7 +86,7 @@ it('every flipped bit is detected or harmless', () => {
 });
 
 it.runIf(isThorough)(
-  'so it is in pages as bbolt writes them, but for keys and values, which have no checksum there',
+  "in bbolt's unsealed pages, only bit flips in keys and values go undetected",
   () => {
     const file = sample();
     for (let page = 2; page * pageBytes < file.length;) {
@@ -97,7 +100,7 @@ it.runIf(isThorough)(
   },
 );
 
-it('a newest meta with any flipped bit under its checksum counts as absent', () => {
+it('a meta page with any flipped bit is treated as absent', () => {
   const file = sample();
   const newest = pageBytes;
   for (let at = newest + 16; at < newest + 80; at++) {

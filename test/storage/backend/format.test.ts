@@ -45,7 +45,7 @@ function leafPage(id: number, pairs: readonly (readonly [string, string])[], pag
 }
 
 describe('numbers', () => {
-  it('64 bits are exact up to 2^53 - 1 and lie little-endian', () => {
+  it('64-bit integers are little-endian and exact up to 2^53 - 1', () => {
     const out = new Uint8Array(8);
     for (const value of [0, 1, 0xffffffff, 0x1_0000_0000, Number.MAX_SAFE_INTEGER]) {
       writeUint64(out, 0, value);
@@ -61,7 +61,7 @@ describe('numbers', () => {
     expect(fnv1a64(bytes('-foobar-'), 1, 7)).toBe(0x85944171f73967e8n);
   });
 
-  it('the checksum of zeros is the one of their bytes, however many they are', () => {
+  it('crc32cOfZeros matches crc32c over any number of zeros', () => {
     const started = crc32c(0, bytes('what a page holds'));
     const zeros = new Uint8Array(10_000);
     for (const count of [0, 1, 2, 3, 7, 255, 256, 4071, 4096, 9999]) {
@@ -70,7 +70,7 @@ describe('numbers', () => {
     }
   });
 
-  it('a sealed page is intact, and is not with any byte changed', () => {
+  it('a seal detects a changed byte', () => {
     for (const used of [16, 17, 100, 1000, 1024 - sealBytes]) {
       const page = new Uint8Array(1024).fill(7, 0, used);
       seal(page, used);
@@ -85,7 +85,7 @@ describe('numbers', () => {
 });
 
 describe('the meta page', () => {
-  it('has the bytes that the format says', () => {
+  it('has the bytes that the format specifies', () => {
     const page = encodeMetaPage({ ...meta, sequence: 5, txid: 7 });
     expect(page.length).toBe(4096);
     expect(hex(page.subarray(0, 16))).toBe('01000000000000000400000000000000');
@@ -99,7 +99,7 @@ describe('the meta page', () => {
     expect(decodeMeta(encodeMetaPage({ ...meta, freelist: 2 }), 0)?.freelist).toBe(2);
   });
 
-  it('the valid one with the higher transaction counts, whatever its slot', () => {
+  it('the valid one with the higher transaction id wins, in either slot', () => {
     const slot = (txid: number) => encodeMetaPage({ ...meta, txid });
     expect(newestMeta(joined(slot(2), slot(3))).txid).toBe(3);
     expect(newestMeta(joined(slot(4), slot(3))).txid).toBe(4);
@@ -108,19 +108,19 @@ describe('the meta page', () => {
     expect(newestMeta(joined(torn, slot(3))).txid).toBe(3);
   });
 
-  it('is found behind a damaged one for every page size', () => {
+  it('is found after a corrupt first meta, for every page size', () => {
     for (const pageBytes of [1024, 4096, 16384, 65536]) {
       const second = encodeMetaPage({ ...meta, pageBytes, txid: 3 });
       expect(newestMeta(joined(new Uint8Array(pageBytes), second))).toEqual({ ...meta, pageBytes, txid: 3 });
     }
   });
 
-  it('in the other slot is a write that went astray', () => {
+  it('is ignored in the wrong slot, as a misdirected write', () => {
     const file = joined(encodeMetaPage({ ...meta, txid: 3 }), encodeMetaPage({ ...meta, txid: 1 }));
     expect(newestMeta(file).txid).toBe(1);
   });
 
-  it('missing twice is an error', () => {
+  it('is required: a file without a valid one is an error', () => {
     for (const size of [0, 10, 8192]) {
       expect(() => newestMeta(new Uint8Array(size))).toThrow(BackendError);
     }
@@ -150,7 +150,7 @@ describe('a file laid out by hand', () => {
     expect(() => readDatabase(doubled)).toThrow(/doubleUse in page 3/);
   });
 
-  it('a long freelist counts in its first element', () => {
+  it('a long freelist stores its count in the first element', () => {
     const list = Buffer.alloc(16 + 8 + 8 * 3);
     list.writeUInt16LE(16, 8);
     list.writeUInt16LE(0xffff, 10);
@@ -161,15 +161,15 @@ describe('a file laid out by hand', () => {
   });
 });
 
-describe('a page that bbolt would not write', () => {
+describe('checkPage rejects', () => {
   const good = () =>
     leafPage(3, [
       ['a', 'one'],
       ['b', 'two'],
     ]);
   const cases: readonly (readonly [string, (page: Uint8Array) => unknown, RegExp])[] = [
-    ['another number', (page) => (page[0] = 4), /page number 3, found 4/],
-    ['other flags', (page) => (page[8] = 16), /branch or leaf/],
+    ['a wrong page number', (page) => (page[0] = 4), /page number 3, found 4/],
+    ['wrong page flags', (page) => (page[8] = 16), /branch or leaf/],
     ['an element too many', (page) => (page[10] = 3), /element 0 at byte 64/],
     ['more elements than fit', (page) => (page[11] = 9), /room for/],
     ['a moved element', (page) => (page[20] = 33), /element 0 at byte/],
@@ -191,7 +191,7 @@ describe('a page that bbolt would not write', () => {
     expect(() => checkPage(empty, 3, { low: text('a'), high: undefined })).toThrow(/a leaf with keys/);
   });
 
-  it('keys outside of what the parent says', () => {
+  it("keys outside the parent's bounds", () => {
     expect(() => checkPage(good(), 3, { low: text('aa'), high: undefined })).toThrow(/above the parent/);
     expect(() => checkPage(good(), 3, { low: undefined, high: text('b') })).toThrow(/below the next/);
     expect(checkPage(good(), 3, { low: text('a'), high: text('c') }).count).toBe(2);

@@ -5,9 +5,9 @@ import { type BytesOnDemand, bytesOf } from '../../../core/ports.ts';
 import { runs } from '../../runs.ts';
 import { bytes, numbered, path, StorageBench, text } from './support.ts';
 
-/** A put of so many bytes, or a delete; afterwards an earlier write may be asked for its bytes. */
+/** A put of `length` bytes, or a delete. After each round, one earlier write may be serialized. */
 type Change = readonly [key: number, length: number | null];
-type Round = readonly [changes: readonly Change[], asked: number | null];
+type Round = readonly [changes: readonly Change[], serialized: number | null];
 
 const rounds: fc.Arbitrary<Round[]> = fc.array(
   fc.tuple(
@@ -17,7 +17,7 @@ const rounds: fc.Arbitrary<Round[]> = fc.array(
   { minLength: 2, maxLength: 12 },
 );
 
-/** A database that goes through the rounds; `write` is told of everything that it writes. */
+/** Runs the rounds on a database and calls `write` for every disk write. */
 function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | BytesOnDemand) => void) {
   const bench = new StorageBench();
   const { disk } = bench;
@@ -37,24 +37,24 @@ function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | Bytes
     }
     database.commit(transaction);
     yield;
-    // The last commit is lost in part.
+    // The last commit is torn by the crash.
     if (at < steps.length - 1) bench.settle();
   }
   bench.crash('tear');
   return disk.sizeBytes(path) < 0 ? 0 : crc32c(0, bench.file());
 }
 
-it('bytes made on demand, whenever that is, are those made at once; so is what a crash leaves of them', () => {
+it('lazy and eager page serialization give the same bytes, also after a crash', () => {
   fc.assert(
     fc.property(rounds, (steps) => {
       const atOnce: number[] = [];
       const onDemand: (Uint8Array | BytesOnDemand)[] = [];
       const first = writtenBy(steps, (written) => atOnce.push(written.length, crc32c(0, bytesOf(written))));
       const second = writtenBy(steps, (written) => onDemand.push(written));
-      for (const [, asked] of steps) {
+      for (const [, serialized] of steps) {
         first.next();
         second.next();
-        if (asked !== null) bytesOf(onDemand[asked % onDemand.length] as BytesOnDemand);
+        if (serialized !== null) bytesOf(onDemand[serialized % onDemand.length] as BytesOnDemand);
       }
       expect(second.next().value).toBe(first.next().value);
       const made = onDemand.flatMap((written) => [written.length, crc32c(0, bytesOf(written))]);

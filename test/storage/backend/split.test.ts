@@ -18,25 +18,25 @@ const repeated = (count: number, size: number): number[] => Array.from({ length:
 
 // The header takes 16 bytes of a page.
 describe('a node is split', () => {
-  it('when it leaves no byte of its page but for the seal, not before', () => {
+  it('only when it fills its page up to the seal', () => {
     expect(counts([...repeated(40, 100), 71])).toEqual([41]);
     expect(counts([...repeated(40, 100), 72])).toEqual([20, 21]);
   });
 
-  it('into pages as full as asked for, and a rest', () => {
+  it('into pages of the requested fill factor, plus a remainder', () => {
     expect(counts(repeated(100, 100))).toEqual([20, 20, 20, 40]);
     expect(counts(repeated(100, 100), 0.9)).toEqual([36, 36, 28]);
     const sizes = splitNode(leafOf(repeated(100, 100)), 4096, 0.5).map((part) => part.bytes);
     expect(sizes).toEqual([2016, 2016, 2016, 4016]);
   });
 
-  it('not if that would leave fewer than two keys on a side, however large they are', () => {
+  it('only if each side keeps at least two keys, regardless of size', () => {
     expect(counts(repeated(4, 9000))).toEqual([4]);
     expect(counts(repeated(5, 9000))).toEqual([2, 3]);
     expect(counts([...repeated(4, 30), 9000])).toEqual([3, 2]);
   });
 
-  it('an empty one is one page', () => {
+  it('into one page if it is empty', () => {
     expect(counts([])).toEqual([0]);
   });
 });

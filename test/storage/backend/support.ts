@@ -37,7 +37,7 @@ export function contentOf(bucket: BucketReader, prefix = ''): string[] {
   return lines;
 }
 
-/** What a file holds, read as a new program would. */
+/** Opens a database file and returns its content as lines. */
 export function contentOfFile(file: Uint8Array): string[] {
   return contentOf(readDatabase(file).root);
 }
@@ -73,7 +73,7 @@ export class StorageBench extends DiskBench {
     return backend;
   }
 
-  /** Completes up to `count` syncs, oldest first, and tells the owner of its own. */
+  /** Completes up to `count` syncs, oldest first, and passes them to the owner. */
   settle(count = Infinity): void {
     for (let i = 0; i < count; i++) {
       const completion = this.completeOne();

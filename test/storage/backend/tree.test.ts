@@ -22,7 +22,7 @@ function commit(bench: StorageBench, database: Database, work: (bucket: WriteBuc
 }
 
 describe('pages', () => {
-  it('fill to the part that is asked for where keys ascend', () => {
+  it('fill to the requested factor when keys ascend', () => {
     const sizes = [0.5, 0.9].map((fill) => {
       const bench = new StorageBench();
       const database = bench.database();
@@ -39,7 +39,7 @@ describe('pages', () => {
     expect(sizes[1]).toBeLessThan(148);
   });
 
-  it('follow one another when a value is larger than one, and are used again when it goes', () => {
+  it('overflow for a large value and are reused after it is deleted', () => {
     const bench = new StorageBench();
     const database = bench.database();
     const large = 'y'.repeat(20_000);
@@ -53,7 +53,7 @@ describe('pages', () => {
     expect(database.meta.highWater).toBe(highWater);
   });
 
-  it('merge when keys go, down to an inline bucket', () => {
+  it('merge when keys are deleted, down to an inline bucket', () => {
     const bench = new StorageBench();
     const database = bench.database();
     const inUse = () => database.meta.highWater - database.freePages;
@@ -75,7 +75,7 @@ describe('pages', () => {
       'bucket/key00000000=value',
       'bucket/z=1',
     ]);
-    // Two metas, the root with the inline bucket, and what the last commit gave up.
+    // Two metas, the root with the inline bucket, and the page freed by the last commit.
     expect(inUse()).toBeLessThanOrEqual(4);
   });
 
@@ -94,7 +94,7 @@ describe('pages', () => {
       sizes.push(transaction.root.cursor().first() ? rootValueSize(transaction.root) : -1);
       transaction.end();
     }
-    // The header of 16 bytes alone; inline with a page header, and an element in the first.
+    // Inline with one element, then only the 16-byte bucket header, then inline and empty.
     expect(sizes).toEqual([16 + 16 + 16 + 11 + 10, 16, 16 + 16]);
   });
 });
@@ -105,7 +105,7 @@ function rootValueSize(root: { cursor(): { first(): boolean; value: Uint8Array }
 }
 
 describe('buckets', () => {
-  it('nest, keep sequences, and are there when empty', () => {
+  it('nest, keep their sequence, and exist when empty', () => {
     const bench = new StorageBench();
     const database = bench.database();
     commit(bench, database, (bucket) => {
@@ -139,7 +139,7 @@ describe('buckets', () => {
     expect(() => transaction.root.delete(bucketName)).toThrow(/is a bucket/);
     bucket.put(text('key'), bytes(''));
     expect(() => bucket.createBucket(text('key'))).toThrow(/exists/);
-    expect(() => bucket.put(text(''), bytes(''))).toThrow(/at least one byte/);
+    expect(() => bucket.put(text(''), bytes(''))).toThrow(/must not be empty/);
   });
 });
 
@@ -219,7 +219,7 @@ function expectSame(
   expect(value === undefined ? undefined : fromBytes(value)).toBe(model.get(probe));
 }
 
-it('a tree holds what a sorted map holds, before and after commits and restarts, and no page is lost', () => {
+it('a tree matches a sorted map across commits and restarts, and leaks no page', () => {
   const seen = { reused: 0, levels: 0 };
   fc.assert(
     fc.property(

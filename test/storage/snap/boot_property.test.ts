@@ -44,7 +44,10 @@ const walToken = 1;
 const snapToken = 2;
 const [walDirectory, snapDirectory] = ['wal', 'snap'];
 
-/** A member's storage in etcd's order: a snapshot's file, then its record in the log, then the release of old files. */
+/**
+ * A member's storage in etcd's order: a snapshot's file, then its record in the log, then the release of old
+ * files.
+ */
 class Storage {
   readonly bench: DiskBench;
   private wal: Wal;
@@ -55,7 +58,7 @@ class Storage {
   private acked = 0;
   private snapped = 0;
   private nextToken = 10;
-  /** What follows when the token completes. */
+  /** The action to run when each token completes. */
   private readonly followUps = new Map<number, () => void>();
   failed = false;
   readonly seen = { fromSnapshot: 0, purged: 0, broken: 0, failed: 0 };
@@ -94,15 +97,15 @@ class Storage {
 
   private sync(): void {
     const { last } = this;
-    this.wal.sync(this.promise(() => (this.acked = Math.max(this.acked, last))));
+    this.wal.sync(this.tokenFor(() => (this.acked = Math.max(this.acked, last))));
   }
 
-  private promise(then: () => void): number {
+  private tokenFor(then: () => void): number {
     this.followUps.set(this.nextToken, then);
     return this.nextToken++;
   }
 
-  /** Of what is acknowledged; nothing is released before the log's record is durable. */
+  /** Snapshots the acknowledged entries. Old files are released only after the WAL record is durable. */
   private snapshot(): void {
     const index = this.acked;
     if (index <= this.snapped) return;
@@ -113,9 +116,9 @@ class Storage {
     };
     const recorded = () => {
       this.wal.saveSnapshot({ index, term: 1 });
-      this.wal.sync(this.promise(released));
+      this.wal.sync(this.tokenFor(released));
     };
-    this.snapshotter.save(snapshot(index), this.promise(recorded));
+    this.snapshotter.save(snapshot(index), this.tokenFor(recorded));
   }
 
   private purge(): void {
@@ -174,7 +177,7 @@ class Storage {
     expect(opened.hardState.commit).toBeLessThanOrEqual(last);
     this.last = last;
     this.snapped = base.index;
-    this.wal.sync(this.promise(() => (this.acked = Math.max(this.acked, last))));
+    this.wal.sync(this.tokenFor(() => (this.acked = Math.max(this.acked, last))));
   }
 }
 
@@ -197,14 +200,14 @@ function explore(rots: boolean, numRuns: number): Storage['seen'] {
   return seen;
 }
 
-it('boots from a snapshot and the log behind it with all that was acknowledged, whatever a crash leaves', () => {
+it('recovers every acknowledged entry from a snapshot and the log after it, after any crash', () => {
   const seen = explore(false, runs(45, 900));
   expect(seen).toMatchObject({ broken: 0, failed: 0 });
   expect(seen.fromSnapshot).toBeGreaterThan(10);
   expect(seen.purged).toBeGreaterThan(10);
 });
 
-it('with rotten bits falls back to an older snapshot or says that the log can not be trusted', () => {
+it('after bit rot, falls back to an older snapshot or reports a corrupt log', () => {
   const seen = explore(true, runs(45, 900));
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(0);
 });

@@ -4,15 +4,15 @@ import { ascii } from '../../world/disk/host.ts';
 import { directory, SnapBench, snapshot } from './support.ts';
 
 function received(bench: SnapBench, index: number, text = `db ${index}`): void {
-  const receipt = bench.dbs.receive(index);
-  receipt.write(ascii(text.slice(0, 2)));
-  receipt.write(ascii(text.slice(2)));
-  receipt.finish(text.length, 20 + index);
+  const transfer = bench.dbs.receive(index);
+  transfer.write(ascii(text.slice(0, 2)));
+  transfer.write(ascii(text.slice(2)));
+  transfer.finish(text.length, 20 + index);
   bench.settle();
 }
 
-describe('the receipt of a backend', () => {
-  it('ends in a file that is whole and durable', () => {
+describe('receiving a backend', () => {
+  it('produces a complete and durable file', () => {
     const bench = new SnapBench();
     received(bench, 7);
     expect(bench.done).toEqual([27]);
@@ -23,14 +23,14 @@ describe('the receipt of a backend', () => {
     expect(kinds).toEqual(['write', 'write', 'sync', 'done', 'rename', 'sync', 'done']);
   });
 
-  it('leaves after a crash the whole file or none', () => {
+  it('leaves either the whole file or none after a crash', () => {
     const found = new Set<string>();
     for (let steps = 0; steps <= 2; steps++) {
       for (let seed = 0; seed < 20; seed++) {
         const bench = new SnapBench(`db ${steps} ${seed}`);
-        const receipt = bench.dbs.receive(3);
-        receipt.write(ascii('x'.repeat(3000)));
-        receipt.finish(3000, 10);
+        const transfer = bench.dbs.receive(3);
+        transfer.write(ascii('x'.repeat(3000)));
+        transfer.finish(3000, 10);
         bench.settle(steps);
         bench.crash('tear');
         bench.restart();
@@ -52,8 +52,8 @@ describe('the receipt of a backend', () => {
     broken.write(ascii('abc'));
     broken.abort();
     expect(() => bench.dbs.receive(4).finish(0, 10)).toThrow('wrongSize');
-    expect(() => broken.write(ascii('x'))).toThrow('is over');
-    expect(() => short.finish(3, 10)).toThrow('is over');
+    expect(() => broken.write(ascii('x'))).toThrow('has already ended');
+    expect(() => short.finish(3, 10)).toThrow('has already ended');
     expect(bench.names()).toEqual([]);
     expect(() => bench.dbs.path(3)).toThrow('notFound');
   });
@@ -72,11 +72,11 @@ describe('the receipt of a backend', () => {
 });
 
 describe('old backends', () => {
-  it('go with the release of a newer snapshot, unless somebody is going to open them', () => {
+  it('are removed by the release of a newer snapshot, unless pinned', () => {
     const bench = new SnapBench();
     for (const index of [3, 5, 8]) received(bench, index);
     bench.dbs.pin(3);
-    // It came twice, and one of them is of no use.
+    // The snapshot was received twice, and one of the two is ignored.
     bench.dbs.pin(3);
     bench.dbs.unpin(3);
     expect(bench.dbs.release(8)).toBe(1);
@@ -87,7 +87,7 @@ describe('old backends', () => {
     expect(bench.names()).toEqual([formatSnapDbName(8)]);
   });
 
-  it('go when a later entry is applied, also one that was overtaken before anybody opened it', () => {
+  it('are removed when a later entry is applied, even if pinned', () => {
     const bench = new SnapBench();
     for (const index of [3, 5, 8]) received(bench, index);
     bench.dbs.pin(3);
@@ -95,7 +95,7 @@ describe('old backends', () => {
     expect(bench.names()).toEqual([formatSnapDbName(8)]);
   });
 
-  it('and half-made files go at boot', () => {
+  it('and temporary files are removed at boot', () => {
     const bench = new SnapBench().saved(snapshot(5));
     for (const index of [3, 5, 8]) received(bench, index);
     bench.dbs.receive(9).write(ascii('half'));

@@ -59,7 +59,7 @@ describe('a snapshot file', () => {
           const made = { data, metadata: { confState, index, term: 5 } };
           const bytes = encodeSnapFile(made, table);
           expect(decodeSnapFile(bytes, 'x.snap', table)).toEqual(made);
-          // Another process numbers the ids as it meets them, and writes the same bytes.
+          // Another process assigns different local ids but writes the same bytes.
           const other = new NodeIdTable();
           expect(encodeSnapFile(decodeSnapFile(bytes, 'x.snap', other), other)).toEqual(bytes);
         },
@@ -82,7 +82,7 @@ describe('a snapshot file', () => {
     expect(fresh.entries().map(({ foreign }) => foreign)).toEqual([0x8000000000000000n, 0xffffffffffffffffn]);
   });
 
-  it('with any flipped bit, or cut anywhere, is refused', () => {
+  it('is rejected after any bit flip or truncation', () => {
     const bytes = encodeSnapFile(snapshot(300, 2), ids);
     const kinds = new Set<string>();
     for (let bit = 0; bit < bytes.length * 8; bit++) {
@@ -112,7 +112,7 @@ describe('names', () => {
     'ffffffffffffffff-0000000000000001.snap',
     'ffffffffffffffff.snap.db',
     'db',
-  ])('%s is none', (name) => {
+  ])('%s is not a snapshot file name', (name) => {
     expect([parseSnapName(name), parseSnapDbName(name)]).toEqual([null, null]);
   });
 });

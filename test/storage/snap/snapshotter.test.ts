@@ -5,7 +5,7 @@ import { directory, mark, SnapBench, snapshot, stepToken } from './support.ts';
 const nameOf = (index: number, term = 1) => formatSnapName({ term, index });
 
 describe('save', () => {
-  it('names the file when its bytes are durable, and says so when the name is, too', () => {
+  it('renames the file once its contents are durable, and completes once the rename is', () => {
     const bench = new SnapBench();
     bench.snapshotter.save(snapshot(7, 2), 9);
     expect(bench.names()).toEqual([`${nameOf(7, 2)}.1.tmp`]);
@@ -24,7 +24,7 @@ describe('save', () => {
     expect(bench.snapshotter.load(nameOf(7, 2))).toEqual(snapshot(7, 2));
   });
 
-  it('leaves after a crash a whole file, the older one, or none', () => {
+  it('leaves the complete new file or only the older one after a crash', () => {
     const found = new Set<string>();
     for (let steps = 0; steps <= 2; steps++) {
       for (let seed = 0; seed < 25; seed++) {
@@ -43,7 +43,7 @@ describe('save', () => {
     expect([...found].sort((a, b) => (a < b ? -1 : 1))).toEqual(['0 5', '1 5', '1 9', '2 9']);
   });
 
-  it('may be under way more than once', () => {
+  it('supports concurrent saves', () => {
     const bench = new SnapBench();
     for (const token of [10, 11]) bench.snapshotter.save(snapshot(7), token);
     bench.snapshotter.save(snapshot(8), 12);
@@ -51,12 +51,12 @@ describe('save', () => {
     expect(bench.done).toEqual([10, 11, 12]);
     expect(bench.names()).toEqual([nameOf(7), nameOf(8)]);
     expect(bench.publisher.onDisk(12)).toBe(false);
-    expect(() => bench.publisher.onDisk(stepToken)).toThrow('a completed step of a snapshot');
+    expect(() => bench.publisher.onDisk(stepToken)).toThrow('no snapshot file was being published');
   });
 });
 
 describe('loadNewest', () => {
-  it('takes the newest that the log has a record of, by term, then index', () => {
+  it('loads the newest snapshot with a WAL record, by term and then index', () => {
     const bench = new SnapBench().saved(snapshot(5), snapshot(9), snapshot(8, 2), snapshot(20, 3));
     const load = (...marks: ReturnType<typeof mark>[]) =>
       bench.snapshotter.loadNewest(marks).snapshot?.metadata.index ?? null;
@@ -67,13 +67,13 @@ describe('loadNewest', () => {
     expect(bench.names().length).toBe(4);
   });
 
-  it('renames what it can not trust, and tries the next older one', () => {
+  it('renames corrupt files and tries the next older one', () => {
     const bench = new SnapBench().saved(snapshot(5), snapshot(9), snapshot(12));
     const bytes = bench.bytes(nameOf(12));
     bytes[20] = (bytes[20] as number) ^ 4;
     bench.overwrite(nameOf(12), bytes);
     bench.overwrite(nameOf(9), new Uint8Array());
-    // A whole file under another's name: a misdirected write.
+    // A valid file under the wrong name, as after a misdirected write.
     bench.overwrite(nameOf(11), bench.bytes(nameOf(5)));
     bench.overwrite('notes.txt', bytes);
     const { snapshot: loaded, broken } = bench.snapshotter.loadNewest([5, 9, 11, 12].map((at) => mark(at)));
@@ -85,7 +85,7 @@ describe('loadNewest', () => {
     expect(bench.snapshotter.loadNewest([mark(5)]).broken).toEqual([]);
   });
 
-  it('never throws a file away because it could not be read', () => {
+  it('does not discard a file because of a read error', () => {
     const bench = new SnapBench().saved(snapshot(5));
     bench.disk.faults.readError = true;
     expect(() => bench.snapshotter.loadNewest([mark(5)])).toThrow('EIO');
@@ -105,7 +105,7 @@ describe('purge', () => {
     expect(bench.names()).toContain(`${nameOf(1)}.broken`);
   });
 
-  it('keeps the newest that the log has a record of, however many are newer', () => {
+  it('keeps the newest snapshot with a WAL record, even if many files are newer', () => {
     const bench = new SnapBench().saved(...[1, 2, 3, 4, 5, 6, 7].map((at) => snapshot(at)));
     expect(bench.snapshotter.purge(2)).toEqual([]);
     bench.snapshotter.release(3);
@@ -114,7 +114,7 @@ describe('purge', () => {
     expect(bench.snapshotter.loadNewest([mark(3)]).snapshot).toEqual(snapshot(3));
   });
 
-  it('goes by the log after a start', () => {
+  it('treats the snapshot loaded at startup as released', () => {
     const bench = new SnapBench().saved(...[1, 2, 3].map((at) => snapshot(at)));
     expect(bench.snapshotter.loadNewest([mark(2)]).snapshot).toEqual(snapshot(2));
     expect(bench.snapshotter.purge(1)).toEqual([nameOf(1)]);

@@ -42,7 +42,7 @@ export class SnapBench extends DiskBench {
     }
   }
 
-  /** What a new process has of the directory. */
+  /** Recreates the snapshot objects, as a process restart would. */
   restart(): void {
     this.publisher = new Publisher(this.disk, stepToken);
     this.snapshotter = new Snapshotter(this.disk, directory, this.publisher, this.ids);

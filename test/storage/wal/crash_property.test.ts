@@ -33,15 +33,17 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 class Run {
   private readonly log: RecordedLog;
   private readonly bench: WalBench;
-  /** Recoveries that lost un-synced records, that cut a tail, logs of several segments. */
+  /**
+   * Counts recoveries that lost unsynced records, truncated a tail, found several segments, or found no WAL.
+   */
   readonly seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
 
   constructor(seed: string, segmentBytes: number, settled: boolean, preallocationBytes: number) {
     this.log = new RecordedLog(seed, segmentBytes);
     this.bench = this.log.bench;
-    // From its first recovery on.
+    // Preallocation takes effect from the first recovery.
     this.bench.preallocationBytes = preallocationBytes;
-    // Half of the runs crash in the log's creation, which would hide the rest from the other half.
+    // Half of the runs finish creating the WAL first. Otherwise most crashes would hit its creation.
     if (settled) this.bench.settle();
   }
 
@@ -61,7 +63,7 @@ class Run {
   private crash(mode: CrashMode): void {
     const { bench, log } = this;
     bench.crash(mode);
-    log.forgetPromises();
+    log.dropPendingSyncs();
     if (!walExists(bench.disk, directory)) {
       expect(log.acked).toBe(0);
       this.seen.vanished++;
@@ -72,7 +74,7 @@ class Run {
     }
     const recovered = bench.recover();
     const text = contentText(recovered);
-    if (recovered.cutBytes > 0) this.seen.cut++;
+    if (recovered.truncatedBytes > 0) this.seen.cut++;
     if (recovered.wal.segmentNames.length > 1) this.seen.segments++;
     const written = log.records.length;
     log.keepPrefix(text, log.acked);
@@ -83,12 +85,12 @@ class Run {
     bench.settle();
     bench.crash('drop');
     const third = bench.recover();
-    expect([contentText(third), third.cutBytes]).toEqual([text, 0]);
+    expect([contentText(third), third.truncatedBytes]).toEqual([text, 0]);
     bench.settle();
   }
 }
 
-it('recovers every acknowledged record and nothing that was not written, whatever a crash leaves', () => {
+it('recovers every acknowledged record and no unwritten one, after any crash', () => {
   const seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
   fc.assert(
     fc.property(
@@ -105,6 +107,6 @@ it('recovers every acknowledged record and nothing that was not written, whateve
     ),
     { numRuns: runs(150, 5000) },
   );
-  // The property would be empty if these did not happen.
+  // The property would be vacuous if these cases did not occur.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(10);
 });

@@ -21,7 +21,7 @@ import { DiskBench } from '../../world/disk/host.ts';
 import { type MemberFiles, memberOfEtcd } from './member_of_etcd.ts';
 import { directory, stepToken, WalBench } from './support.ts';
 
-/** Writes the records of a log again, one at a time, with our log. */
+/** Rewrites a WAL record by record with detcd's implementation. */
 function rewritten(bytes: Uint8Array): { readonly bytes: Uint8Array; readonly counts: readonly number[] } {
   const bench = new WalBench();
   const ids = new NodeIdTable();
@@ -71,7 +71,7 @@ describe.runIf(hasEtcd)('a log that a real etcd wrote', () => {
     const ids = new NodeIdTable();
     const whole = openWal(bench.disk, directory, noSnapshot, { stepToken, ids });
     expect(whole.entries.length).toBe(whole.hardState.commit);
-    // The vote is the member's own id, which the metadata hold, too.
+    // The vote is the member's own id, which is also in the metadata.
     const own = new ProtobufReader(whole.metadata);
     own.next();
     expect(ids.foreign(whole.hardState.vote)).toBe(own.uint64());

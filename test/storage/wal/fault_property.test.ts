@@ -41,14 +41,14 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 const kindsOf = (...harms: readonly string[]) =>
   (Object.keys(harmOf) as DiskFaultKind[]).filter((kind) => kind !== 'swap' && harms.includes(harmOf[kind]));
 
-/** A member without a server: it stops at the first error and starts again after the power came back. */
+/** Drives a WAL like a member would: it stops at the first error and restarts after a power cycle. */
 class Run {
   private readonly log: RecordedLog;
   private readonly bench: WalBench;
   private readonly kinds: readonly DiskFaultKind[];
   private readonly mayForget: boolean;
   private rotten = false;
-  /** The log could not be opened: the end of the run. */
+  /** Set when the WAL cannot be opened, which ends the run. */
   failed = false;
   readonly seen = { failed: 0, errors: 0, forgotten: 0, recovered: 0 };
 
@@ -104,7 +104,10 @@ class Run {
     return this.bench.disk.list(directory).at(-1) ?? '';
   }
 
-  /** One bit between two recoveries: a checksum of 32 bits finds more, but with zeros about they can look like a torn tail. */
+  /**
+   * Flips at most one bit between recoveries. The CRC would detect more, but next to zeros they can look like
+   * a torn tail.
+   */
   private rot(size: number): void {
     const names = this.bench.disk.list(directory);
     const path = `${directory}/${names[size % Math.max(1, names.length)]}`;
@@ -142,7 +145,7 @@ class Run {
   private restart(mode: CrashMode): void {
     const { bench, log } = this;
     bench.crash(mode);
-    log.forgetPromises();
+    log.dropPendingSyncs();
     const { readError } = bench.disk.faults;
     if (readError || bench.disk.stalled) expect(() => bench.recover()).toThrow(/EIO|notFound|missingSegment/);
     this.calm();
@@ -164,7 +167,10 @@ class Run {
     this.rotten = false;
   }
 
-  /** The content, null if the log says clearly that it can't be trusted. It may say so only if the disk failed. */
+  /**
+   * Returns the recovered content, or null if recovery reports an error. An error is allowed only after a
+   * disk fault.
+   */
   private recovered(): string | null {
     try {
       return contentText(this.bench.recover());
@@ -177,7 +183,10 @@ class Run {
     }
   }
 
-  /** What was recovered was written like that; and all that was acknowledged is there, unless the disk lied. */
+  /**
+   * Checks that the content is a prefix of what was written. It must include every acknowledged record unless
+   * the disk lied.
+   */
   private keepPrefix(text: string): void {
     const { log } = this;
     const { acked } = log;
@@ -186,7 +195,7 @@ class Run {
   }
 }
 
-/** Random runs with faults of these kinds; returns how often what happened. */
+/** Runs random sequences with these fault kinds and returns the outcome counts. */
 function explore(kinds: readonly DiskFaultKind[], numRuns: number): Run['seen'] {
   const seen = { failed: 0, errors: 0, forgotten: 0, recovered: 0 };
   const inputs = [
@@ -207,14 +216,14 @@ function explore(kinds: readonly DiskFaultKind[], numRuns: number): Run['seen'] 
   return seen;
 }
 
-describe('a log on a disk that fails in many ways at once, with crashes', () => {
-  it('has all that was acknowledged or says that it can not be trusted, if the disk does not lie', () => {
+describe('a WAL under combined disk faults and crashes', () => {
+  it('keeps every acknowledged record or reports corruption, if the disk does not lie about syncs', () => {
     const seen = explore(kindsOf('stops', 'delays'), runs(90, 2000));
     expect(seen.forgotten).toBe(0);
     for (const name of ['failed', 'errors', 'recovered'] as const) expect(seen[name]).toBeGreaterThan(0);
   });
 
-  it('never has anything that was not written, even if the disk lies', () => {
+  it('never returns an unwritten record, even if the disk lies', () => {
     const seen = explore(kindsOf('stops', 'delays', 'forgets'), runs(90, 2000));
     for (const name of ['failed', 'errors', 'recovered', 'forgotten'] as const) {
       expect(seen[name]).toBeGreaterThan(0);

@@ -6,7 +6,10 @@ import { isThorough, runs } from '../../runs.ts';
 import { contentText, type LogRecord, planned, recordsOf, savePlan } from './history.ts';
 import { directory, entry, frameStarts, state, type WalBench, walWith } from './support.ts';
 
-/** Recovers with the file replaced: the content as text, or the kind of the error. The files are put back afterwards. */
+/**
+ * Recovers with the file replaced by `bytes`, then restores it. Returns the content as a string, or the error
+ * kind.
+ */
 function outcome(bench: WalBench, path: string, bytes: Uint8Array, original: Uint8Array): string {
   bench.overwrite(bytes, path);
   try {
@@ -24,7 +27,7 @@ function outcome(bench: WalBench, path: string, bytes: Uint8Array, original: Uin
 /** Flips these bits, one at a time; each must be harmless or an error. Returns the errors' kinds. */
 function flipEach(bench: WalBench, path: string, bits: readonly number[]): string[] {
   const original = bench.bytes(path);
-  const right = contentText(bench.recover());
+  const expected = contentText(bench.recover());
   bench.completeAll();
   const kinds = new Set<string>();
   for (const bit of bits) {
@@ -32,7 +35,7 @@ function flipEach(bench: WalBench, path: string, bits: readonly number[]): strin
     bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit & 7));
     const found = outcome(bench, path, bytes, original);
     if (found.includes('\n') || found.includes(' ')) {
-      if (found !== right) throw new Error(`bit ${bit & 7} of byte ${bit >> 3} in ${path}: ${found}`);
+      if (found !== expected) throw new Error(`bit ${bit & 7} of byte ${bit >> 3} in ${path}: ${found}`);
     } else {
       kinds.add(found);
     }
@@ -44,7 +47,7 @@ function range(from: number, to: number, step = 1): number[] {
   return Array.from({ length: Math.ceil((to - from) / step) }, (_, i) => from + i * step);
 }
 
-/** Bits between two that are flipped, where all of a file are meant; and bytes between two sizes of an entry. */
+/** The stride between flipped bits, and the stride between entry sizes in bytes. */
 const [bitStep, sizeStep, everyBit] = isThorough ? [1, 8, 'every bit'] : [5, 56, 'every fifth bit'];
 
 const zeros = (index: number, term: number, size: number) => entry(index, term, '\0'.repeat(size));
@@ -97,7 +100,7 @@ describe('a flipped bit in a log is detected or harmless', () => {
     }
   });
 
-  it('for bits of any log', () => {
+  it('for random bits of random logs', () => {
     fc.assert(
       fc.property(
         fc.array(savePlan, { minLength: 1, maxLength: 8 }),

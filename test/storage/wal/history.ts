@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { type Entry, EntryType, type HardState, makeEntry } from '../../../core/raft/entry.ts';
-import type { Recovered } from '../../../core/storage/wal/recover.ts';
+import type { RecoveredWal } from '../../../core/storage/wal/recover.ts';
 import { state } from './support.ts';
 
-/** What a raft node could save, described relative to where its log is, so that any sequence of these makes sense. */
+/** A save described relative to the current log, so that any sequence of plans is valid for Raft. */
 export interface SavePlan {
-  /** The term goes up by this; then the vote is for this node. */
+  /** The term increases by this much. In a new term, the vote goes to `vote`. */
   readonly termUp: number;
   readonly vote: number;
   /** New entries start this far before the end, but above the commit index. */
@@ -36,7 +36,7 @@ export interface LogContent {
   readonly entries: readonly Entry[];
 }
 
-/** What a log holds after these records: the rule in its plainest form. */
+/** The reference model: what a WAL holds after these records. */
 export function contentOf(records: readonly LogRecord[]): LogContent {
   let hardState = state(0, 0, 0);
   let entries: Entry[] = [];
@@ -47,13 +47,13 @@ export function contentOf(records: readonly LogRecord[]): LogContent {
   return { hardState, entries };
 }
 
-/** The content as text, to be compared: equal texts are equal contents. */
-export function contentText({ hardState, entries }: LogContent | Recovered): string {
+/** Formats the content as a string for comparison. */
+export function contentText({ hardState, entries }: LogContent | RecoveredWal): string {
   const lines = entries.map(({ term, index, type, data }) => `${index} ${term} ${type} ${data.join(',')}`);
   return [`${hardState.term} ${hardState.vote} ${hardState.commit}`, ...lines].join('\n');
 }
 
-/** The save that the plan means after these records. */
+/** Resolves a plan to a concrete save, given the records so far. */
 export function planned(plan: SavePlan, records: readonly LogRecord[]): [HardState | null, Entry[]] {
   const { hardState, entries } = contentOf(records);
   const lastTerm = entries.at(-1)?.term ?? 0;

@@ -7,7 +7,7 @@ const sectorBytes = 512;
 describe('a crash that loses the sector with the end of the last record', () => {
   it('never makes the log unreadable, however few bits that sector held', () => {
     let crossings = 0;
-    // A commit index of 129 ends in a byte with one set bit: lost alone, it looks like that bit flipped.
+    // Commit index 129 ends in a byte with one set bit, so losing only that byte looks like a bit flip.
     const many = Array.from({ length: 128 }, (_, i) => entry(i + 1, 1, ''));
     for (let size = 0; size < sectorBytes; size++) {
       const { bench } = walWith([
@@ -27,8 +27,8 @@ describe('a crash that loses the sector with the end of the last record', () => 
       const recovered = bench.recover();
       const found = contentText(recovered);
       bench.completeAll();
-      // Either the record is cut off, or what it held is certain from its checksum.
-      if (recovered.cutBytes === 0) expect(found).toBe(whole);
+      // The record is either truncated or restored from its checksum.
+      if (recovered.truncatedBytes === 0) expect(found).toBe(whole);
       expect(contentText(bench.recover())).toBe(found);
       bench.completeAll();
     }

@@ -6,15 +6,15 @@ export interface MemberFiles {
   readonly snap: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Runs an etcd alone for this many puts, stops it and reads its files. */
+/** Runs a single etcd for this many puts, stops it and returns its files. */
 export async function memberOfEtcd(puts: number, snapshotCount: number): Promise<MemberFiles> {
   return withEtcd({ args: [`--snapshot-count=${snapshotCount}`] }, async (etcd) => {
     for (let i = 0; i < puts; i++) {
       await etcd.call('kv/put', { key: btoa(`key ${i % 7}`), value: btoa('v'.repeat(i * 13)) });
     }
     await etcd.stop();
-    const read = (path: string, ending: string, shown: (bytes: Uint8Array) => Uint8Array) =>
-      new Map(etcd.files(path, ending).map((name) => [name, shown(etcd.file(`${path}/${name}`))]));
+    const read = (path: string, ending: string, transform: (bytes: Uint8Array) => Uint8Array) =>
+      new Map(etcd.files(path, ending).map((name) => [name, transform(etcd.file(`${path}/${name}`))]));
     return {
       wal: read('member/wal', '.wal', withoutZeros),
       snap: read('member/snap', '.snap', (bytes) => bytes),

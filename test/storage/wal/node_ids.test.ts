@@ -6,7 +6,7 @@ import { FrameWriter, RecordType } from '../../../core/storage/wal/record.ts';
 import { noSnapshot, openWal } from '../../../core/storage/wal/recover.ts';
 import { directory, metadata, state, stepToken, walWith } from './support.ts';
 
-it('maps any 64-bit id to a number of its own, and back to the same bytes', () => {
+it('maps each 64-bit id to a distinct number and back to the same bytes', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), { maxLength: 9 }), (foreigns) => {
       const ids = new NodeIdTable();
@@ -26,7 +26,7 @@ it('maps any 64-bit id to a number of its own, and back to the same bytes', () =
   );
 });
 
-it('leaves ids below 2^52 as they are, and names the others', () => {
+it('keeps ids below 2^52 and lists the remapped ones', () => {
   const ids = new NodeIdTable();
   expect([ids.local(0n), ids.local(3n), ids.local(2n ** 52n - 1n)]).toEqual([0, 3, 2 ** 52 - 1]);
   expect(ids.entries()).toEqual([]);
@@ -35,7 +35,7 @@ it('leaves ids below 2^52 as they are, and names the others', () => {
   expect(() => ids.foreign(nodeId(2 ** 52))).toThrow('the 64-bit id of node');
 });
 
-it('reads and goes on with a log whose vote has 64 bits', () => {
+it('reads and appends to a WAL whose vote is a 64-bit id', () => {
   // HardState: term 2, vote 0x8e9e05c52164694d, commit 0.
   const vote = [0xcd, 0xd2, 0x91, 0x8b, 0xd2, 0xb8, 0x81, 0xcf, 0x8e, 0x01];
   const data = Uint8Array.of(8, 2, 16, ...vote, 24, 0);
@@ -53,7 +53,7 @@ it('reads and goes on with a log whose vote has 64 bits', () => {
   bench.wal = wal;
   wal.save({ ...hardState, commit: 0 }, []);
   bench.settle();
-  // The record that was written equals the one that was read, but for the checksum.
+  // The written record equals the one that was read, except for the checksum.
   const whole = bench.bytes();
   expect(whole.subarray(0, bytes.length)).toEqual(bytes);
   const at = Array.from(whole.subarray(bytes.length)).join(' ');

@@ -1,16 +1,16 @@
 import { contentOf, contentText, type LogRecord, planned, recordsOf, type SavePlan } from './history.ts';
 import { WalBench } from './support.ts';
 
-/** A log beside the list of what was written to it. */
+/** A WAL together with the list of records written to it. */
 export class RecordedLog {
   readonly bench: WalBench;
-  /** What was written, oldest first; cut to what was found at each recovery. */
+  /** The records written, oldest first. Each recovery truncates the list to what it found. */
   records: LogRecord[] = [];
   /** How many of the records a completed sync covers. */
   acked = 0;
-  /** Lists of which a recovery has found only a part. */
+  /** Earlier record lists that a recovery truncated. */
   private cutOff: LogRecord[][] = [];
-  private readonly promised = new Map<number, number>();
+  private readonly recordsByToken = new Map<number, number>();
   private nextToken = 100;
 
   constructor(seed: string, segmentBytes: number) {
@@ -25,31 +25,32 @@ export class RecordedLog {
   }
 
   sync(): void {
-    this.promised.set(this.nextToken, this.records.length);
+    this.recordsByToken.set(this.nextToken, this.records.length);
     this.bench.wal?.sync(this.nextToken++);
   }
 
-  /** The sync of this token is complete. */
+  /** Records that the sync with this token has completed. */
   acknowledge(token: number): void {
-    this.acked = Math.max(this.acked, this.promised.get(token) ?? 0);
+    this.acked = Math.max(this.acked, this.recordsByToken.get(token) ?? 0);
   }
 
-  /** The power is gone: no sync from before completes. */
-  forgetPromises(): void {
-    this.promised.clear();
+  /** Forgets pending syncs, which never complete after a power loss. */
+  dropPendingSyncs(): void {
+    this.recordsByToken.clear();
   }
 
-  /** Nothing was written. */
+  /** Resets to an empty WAL. */
   forget(): void {
     this.records = [];
     this.cutOff = [];
     this.acked = 0;
-    this.promised.clear();
+    this.recordsByToken.clear();
   }
 
   /**
-   * This was recovered: the content of `least` or more of the records, which are cut to that. On a disk that reads stale sectors
-   * (`staleReads`) it may also be what an earlier recovery had found cut off: that was written once, and comes back. Throws otherwise.
+   * Checks that the recovered `text` matches a prefix of at least `least` records, and truncates the list to
+   * that prefix. With `staleReads`, records that an earlier recovery truncated may also reappear. Throws
+   * otherwise.
    */
   keepPrefix(text: string, least: number, staleReads = false): void {
     const found = [this.records, ...(staleReads ? this.cutOff : [])]

@@ -18,7 +18,7 @@ const saved = [
   [state(2, 2, 2), [entry(4, 2)]],
 ] as const;
 
-/** The bytes of a log whose records are given, in a chain that starts at 0. */
+/** A record's type and data, for building a WAL by hand. */
 type MadeRecord = readonly [RecordType, Uint8Array | null];
 
 function framesOf(...records: readonly MadeRecord[]): Uint8Array {
@@ -29,7 +29,7 @@ function framesOf(...records: readonly MadeRecord[]): Uint8Array {
 
 const crcRecord: MadeRecord = [RecordType.crc, null];
 const metadataRecord: MadeRecord = [RecordType.metadata, metadata];
-/** Of the snapshot that there is none: each log begins with it. */
+/** The record of the empty snapshot, with which every WAL begins. */
 const startMark: MadeRecord = [RecordType.snapshot, Uint8Array.of(8, 0, 16, 0)];
 
 function logOf(...records: readonly MadeRecord[]): Uint8Array {
@@ -50,12 +50,12 @@ describe('openWal', () => {
   it('finds what was saved', () => {
     const { bench } = walWith(saved);
     const recovered = bench.recover();
-    expect(recovered).toMatchObject({ metadata, hardState: state(2, 2, 2), cutBytes: 0 });
+    expect(recovered).toMatchObject({ metadata, hardState: state(2, 2, 2), truncatedBytes: 0 });
     expect(recovered.entries).toEqual([entry(1), entry(2), entry(3), entry(4, 2)]);
     expect(recovered.snapshots).toEqual([{ index: 0, term: 0 }]);
   });
 
-  it('goes on at the end, not at the start', () => {
+  it('appends at the end of the recovered log', () => {
     const { bench } = walWith(saved);
     const { wal } = bench.recover();
     expect(wal.save(state(2, 2, 3), [])).toBe(false);
@@ -73,7 +73,7 @@ describe('openWal', () => {
     ]);
   });
 
-  it('makes durable what it found before later syncs complete', () => {
+  it('syncs the recovered data before later syncs complete', () => {
     const { bench } = walWith(saved);
     const { wal } = bench.recover();
     wal.sync(10);
@@ -88,7 +88,7 @@ describe('openWal', () => {
     expect(bench.recover().entries).toEqual([entry(1), entry(2), entry(3, 3, 'other')]);
   });
 
-  it('keeps entries with other data than text, of all types', () => {
+  it('keeps binary data and all entry types', () => {
     const entries = [
       makeEntry(1, 1, EntryType.confChange, Uint8Array.of(0, 255, 128)),
       makeEntry(1, 2),
@@ -124,7 +124,7 @@ describe('openWal refuses', () => {
     expect(bench.recoverError()).toMatchObject({ kind: 'missingSegment' });
   });
 
-  it('a changed byte, naming file, place and both checksums', () => {
+  it('a changed byte, naming the file, offset and both checksums', () => {
     const { bench } = walWith(saved);
     const bytes = bench.bytes();
     const start = frameStarts(bytes)[4] as number;
@@ -135,7 +135,7 @@ describe('openWal refuses', () => {
     expect(error.message).toMatch(/expected crc [0-9a-f]{8}, found crc [0-9a-f]{8}$/);
   });
 
-  it("a log that doesn't begin with its mark: another file's first sector may stand in place of its own", () => {
+  it('a WAL without its initial snapshot record, as after a misdirected first sector', () => {
     const bytes = framesOf(crcRecord, metadataRecord, [RecordType.state, stateBytes(1, 1, 0)]);
     expect(overwritten(bytes).recoverError()).toMatchObject({ kind: 'snapshotNotFound' });
   });
@@ -147,7 +147,7 @@ describe('openWal refuses', () => {
     expect(error.message).toContain('expected an entry of at most index 2, found index 3');
   });
 
-  it('two different metadata', () => {
+  it('conflicting metadata records', () => {
     const { bench, wal } = walWith(saved, 300);
     wal.save(null, [entry(5, 2, 'x'.repeat(300))]);
     bench.settle();
@@ -180,9 +180,9 @@ describe('openWal refuses', () => {
     ['an entry of index 0', [RecordType.entry, entryBytes(1, 0)]],
     ['an entry with further fields', [RecordType.entry, Uint8Array.of(8, 0, 16, 1, 24, 1, 40, 1)]],
     ['a hard state of term 0', [RecordType.state, stateBytes(0, 1, 0)]],
-    ['a hard state that commits what is not there', [RecordType.state, stateBytes(1, 1, 1)]],
-    ['a hard state that is an entry', [RecordType.state, entryBytes(1, 0)]],
-    ['an empty snapshot mark that is cut', [RecordType.snapshot, Uint8Array.of(8)]],
+    ['a hard state that commits a missing entry', [RecordType.state, stateBytes(1, 1, 1)]],
+    ['a hard state record that holds an entry', [RecordType.state, entryBytes(1, 0)]],
+    ['a truncated snapshot record', [RecordType.snapshot, Uint8Array.of(8)]],
   ] as const)('%s', (_, record) => {
     expect(overwritten(logOf([record[0], record[1]])).recoverError()).toMatchObject({ kind: 'badRecord' });
   });
@@ -213,7 +213,10 @@ describe('openWal refuses', () => {
 describe('a torn tail', () => {
   const long = entry(5, 2, 'x'.repeat(3000));
 
-  /** A log whose last record has lost the sectors from `from` to `to`, counted from the frame's first whole sector. */
+  /**
+   * A log whose last record has lost the sectors from `from` to `to`, counted from the frame's first whole
+   * sector.
+   */
   function torn(from: number, to: number) {
     const { bench } = walWith([...saved, [null, [long]]]);
     const bytes = bench.bytes();
@@ -224,28 +227,28 @@ describe('a torn tail', () => {
     return { bench, bytes, start };
   }
 
-  it('is cut off, the file kept as .broken, and the log goes on', () => {
+  it('is truncated and kept as .broken, and the WAL can be appended to', () => {
     const { bench, bytes, start } = torn(1, 2);
     const recovered = bench.recover();
     expect(recovered.entries.length).toBe(4);
-    expect(recovered.cutBytes).toBe(bytes.length - start - trailingZeros(bytes));
+    expect(recovered.truncatedBytes).toBe(bytes.length - start - trailingZeros(bytes));
     expect(bench.bytes(`${firstPath}.broken`)).toEqual(bytes);
     expect(bench.disk.sizeBytes(firstPath)).toBe(start);
     recovered.wal.save(state(3, 1, 2), [entry(5, 3, 'y')]);
     recovered.wal.sync(10);
     bench.settle();
     bench.crash('drop');
-    expect(bench.recover()).toMatchObject({ cutBytes: 0, hardState: state(3, 1, 2) });
+    expect(bench.recover()).toMatchObject({ truncatedBytes: 0, hardState: state(3, 1, 2) });
     expect(bench.recover().entries.at(-1)).toEqual(entry(5, 3, 'y'));
     expect(bench.bytes(`${firstPath}.broken`)).toEqual(bytes);
   });
 
-  it('may have lost its record and be zeros or anything after', () => {
+  it('is recognized after a lost sector or a shortened file', () => {
     const { bench } = torn(0, 1);
     expect(bench.recover().entries.length).toBe(4);
     const { bench: shorter, bytes, start } = torn(5, 5);
     shorter.overwrite(bytes.subarray(0, start + 600));
-    expect(shorter.recover()).toMatchObject({ cutBytes: 600 });
+    expect(shorter.recover()).toMatchObject({ truncatedBytes: 600 });
   });
 
   it('is zeroed durably before anything is appended', () => {
@@ -260,7 +263,7 @@ describe('a torn tail', () => {
     expect(kinds).toEqual(['done', 'done', 'done', 'write', 'sync', 'done']);
   });
 
-  it('is no tear if no whole sector is zero', () => {
+  it('is reported as corruption if no whole sector is zero', () => {
     const { bench } = walWith([...saved, [null, [long]]]);
     const bytes = bench.bytes();
     const start = frameStarts(bytes).at(-2) as number;
@@ -282,7 +285,7 @@ describe('a torn tail', () => {
     expect(bench.recoverError()).toMatchObject({ kind: 'torn', path: firstPath, offsetBytes: start });
   });
 
-  it('of zeros with stale bytes behind it becomes zeros', () => {
+  it('of zeros followed by stale bytes is truncated', () => {
     const { bench } = walWith(saved);
     const bytes = bench.bytes();
     const stale = new Uint8Array(2048).fill(0);
@@ -290,12 +293,12 @@ describe('a torn tail', () => {
     stale.fill(99, 1536);
     bench.overwrite(stale);
     const recovered = bench.recover();
-    expect(recovered).toMatchObject({ cutBytes: 2048 - bytes.length });
+    expect(recovered).toMatchObject({ truncatedBytes: 2048 - bytes.length });
     expect(bench.disk.sizeBytes(firstPath)).toBe(bytes.length);
     expect(bench.disk.list(directory).length).toBe(1);
   });
 
-  it('is no tear if the sector of the end holds more', () => {
+  it('is reported as corruption if the last sector has other bytes after the end', () => {
     const { bench } = walWith(saved);
     const bytes = bench.bytes();
     const stale = new Uint8Array(bytes.length + 40);
@@ -305,21 +308,22 @@ describe('a torn tail', () => {
     expect(bench.recoverError()).toMatchObject({ kind: 'badRecord', offsetBytes: bytes.length });
   });
 
-  it('is one if a failed write left a hole there, whatever follows', () => {
+  it('is recognized if a failed write left a hole, whatever follows', () => {
     const { bench } = walWith(saved);
     const bytes = bench.bytes();
     const hole = new Uint8Array(bytes.length + 48);
     hole.set(bytes);
     hole.set(bytes.subarray(0, 24), bytes.length + 24);
     bench.overwrite(hole);
-    expect(bench.recover()).toMatchObject({ cutBytes: expect.any(Number) as number });
+    expect(bench.recover()).toMatchObject({ truncatedBytes: expect.any(Number) as number });
     expect(bench.disk.sizeBytes(firstPath)).toBe(bytes.length);
   });
 });
 
-describe('a length field that is lost alone', () => {
-  it('is put back when its record continues the chain', () => {
-    // Grow the log until a hard state's frame (a record of 16 bytes) starts with the last 8 bytes of a sector.
+describe('a lost length field', () => {
+  it('is restored if its record continues the CRC chain', () => {
+    // Grow the log until a hard state's frame (a record of 16 bytes) starts with the last 8 bytes of a
+    // sector.
     for (let size = 0; size < 512; size++) {
       const { bench } = walWith([
         [state(1, 1, 0), [entry(1, 1, 'x'.repeat(size))]],
@@ -332,7 +336,7 @@ describe('a length field that is lost alone', () => {
       bytes[start] = 0;
       bench.overwrite(bytes);
       const recovered = bench.recover();
-      expect(recovered).toMatchObject({ hardState: state(2, 2, 1), cutBytes: 0 });
+      expect(recovered).toMatchObject({ hardState: state(2, 2, 1), truncatedBytes: 0 });
       expect(recovered.entries.length).toBe(2);
       bench.settle();
       bench.crash('drop');

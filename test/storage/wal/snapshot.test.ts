@@ -33,11 +33,11 @@ const firstIndexes = (bench: WalBench) =>
   bench.disk.list(directory).map((name) => Number.parseInt(name.slice(17, 33), 16));
 
 describe('open at a snapshot', () => {
-  it('gives the entries after it and goes on at the end', () => {
+  it('returns the entries after it and appends at the end', () => {
     const { bench } = snapped();
     const opened = bench.open(4, 1);
     expect(indexes(opened)).toEqual([5, 6, 7, 8, 9, 10, 11, 12]);
-    expect(opened).toMatchObject({ metadata, hardState: state(1, 1, 12), cutBytes: 0 });
+    expect(opened).toMatchObject({ metadata, hardState: state(1, 1, 12), truncatedBytes: 0 });
     opened.wal.save(state(1, 1, 13), [entry(13)]);
     opened.wal.sync(40);
     bench.settle();
@@ -47,7 +47,7 @@ describe('open at a snapshot', () => {
     expect(indexes(bench.recover())).toEqual(Array.from({ length: 13 }, (_, i) => i + 1));
   });
 
-  it('says when the log has no record of the snapshot, or one of another term', () => {
+  it('fails if the WAL has no record of the snapshot, or one with another term', () => {
     const { bench } = snapped();
     const missing = bench.recoverError(() => bench.open(5, 1));
     expect(missing).toMatchObject({ kind: 'snapshotNotFound', path: firstPath });
@@ -79,12 +79,12 @@ describe('open at a snapshot', () => {
       expect(opened.entries).toEqual([entry(4, 2, 'new')]);
       expect(opened.wal.lastEntryIndex).toBe(4);
       bench.settle();
-      // The entries up to the snapshot were never there: without it, the log is no log.
+      // The entries up to the snapshot were never written, so the WAL cannot be opened without it.
       expect(bench.recoverError().kind).toBe('gap');
     }
   });
 
-  it('drops stale entries behind the snapshot that an entry below it replaced', () => {
+  it('drops stale entries after the snapshot if an entry below it replaced them', () => {
     const stale = Array.from({ length: 6 }, (_, i) => entry(i + 1));
     const { bench, wal } = walWith([[state(1, 1, 1), stale]]);
     wal.save(state(2, 2, 3), [entry(2, 2), entry(3, 2)]);
@@ -103,7 +103,7 @@ describe('open at a snapshot', () => {
     expect(bench.recoverError().message).toContain('expected a commit of at most 1, found commit 3');
   });
 
-  it('reads only the files that may hold what follows', () => {
+  it('reads only the files that may hold later entries', () => {
     const { bench } = segmented();
     const starts = firstIndexes(bench);
     expect(starts.length).toBeGreaterThan(10);
@@ -121,7 +121,7 @@ describe('open at a snapshot', () => {
     }
   });
 
-  it('does not need files before that, but misses one after', () => {
+  it('tolerates missing earlier files but not missing later ones', () => {
     const { bench } = segmented();
     const names = bench.disk.list(directory);
     bench.disk.remove(`${directory}/${names[1]}`);
@@ -144,7 +144,7 @@ describe('validSnapshots', () => {
     expect(bench.host.lines).toEqual([]);
   });
 
-  it('reads past a torn tail, and what a purge left', () => {
+  it('tolerates a torn tail and purged files', () => {
     const { bench, wal } = segmented(40);
     wal.release(25);
     wal.purge();
@@ -157,7 +157,7 @@ describe('validSnapshots', () => {
 });
 
 describe('verifyWal', () => {
-  it('says what is there, and throws what opening would throw', () => {
+  it('summarizes the WAL and throws the same errors as openWal', () => {
     const { bench } = snapped();
     const path = firstPath;
     bench.disk.write(path, bench.disk.sizeBytes(path), Uint8Array.of(9, 0));
@@ -180,7 +180,7 @@ describe('verifyWal', () => {
 });
 
 describe('release and purge', () => {
-  it('keep the file that contains the index, and five', () => {
+  it('keep the file that contains the index, and at least five files', () => {
     const { bench, wal } = segmented();
     const starts = firstIndexes(bench);
     expect(wal.purge()).toBe(0);
@@ -201,7 +201,7 @@ describe('release and purge', () => {
     expect(indexes(bench.open(60, 1))).toEqual([]);
   });
 
-  it('take what was before the snapshot that the log was opened at', () => {
+  it('remove the files before the snapshot that the WAL was opened at', () => {
     const { bench } = segmented();
     const files = firstIndexes(bench).length;
     const { wal } = bench.open(60, 1);
@@ -210,7 +210,7 @@ describe('release and purge', () => {
     expect(wal.segmentNames.length).toBe(5);
   });
 
-  it('leave a log that opens, whichever removals a crash takes back', () => {
+  it('leave a WAL that opens, whichever removals a crash undoes', () => {
     const shapes = new Set<string>();
     for (let seed = 0; seed < 30; seed++) {
       const { bench } = segmented(30);

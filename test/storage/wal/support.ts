@@ -1,7 +1,7 @@
 import { nodeId } from '../../../core/base/ids.ts';
 import { type Entry, EntryType, type HardState, makeEntry } from '../../../core/raft/entry.ts';
 import type { SnapshotMark, WalError } from '../../../core/storage/wal/record.ts';
-import { noSnapshot, openWal, type Recovered } from '../../../core/storage/wal/recover.ts';
+import { noSnapshot, openWal, type RecoveredWal } from '../../../core/storage/wal/recover.ts';
 import { Wal } from '../../../core/storage/wal/wal.ts';
 import { ascii, DiskBench } from '../../world/disk/host.ts';
 
@@ -46,31 +46,31 @@ export class WalBench extends DiskBench {
     return this.wal;
   }
 
-  recover(): Recovered {
+  recover(): RecoveredWal {
     const recovered = openWal(this.disk, directory, noSnapshot, this.options);
     this.wal = recovered.wal;
     return recovered;
   }
 
-  /** Recovers from a snapshot on. */
-  open(index: number, term: number): Recovered {
+  /** Opens the WAL at a snapshot. */
+  open(index: number, term: number): RecoveredWal {
     const mark: SnapshotMark = { index, term };
     const recovered = openWal(this.disk, directory, mark, this.options);
     this.wal = recovered.wal;
     return recovered;
   }
 
-  /** The error that recovery ends with. */
+  /** Returns the error that recovery throws. */
   recoverError(recover = () => this.recover()): WalError {
     try {
       recover();
     } catch (error) {
       return error as WalError;
     }
-    throw new Error('recovery found nothing wrong');
+    throw new Error('expected recovery to throw');
   }
 
-  /** Completes up to `count` syncs, oldest first, and tells the log of its own. */
+  /** Completes up to `count` syncs, oldest first, and passes them to the WAL. */
   settle(count = Infinity): void {
     for (let i = 0; i < count; i++) {
       const completion = this.completeOne();
@@ -93,7 +93,7 @@ export class WalBench extends DiskBench {
   }
 }
 
-/** A log with these saved and synced, at rest. */
+/** Creates a WAL with these saves written and synced. */
 export function walWith(
   saves: readonly (readonly [HardState | null, readonly Entry[]])[],
   segmentBytes?: number,

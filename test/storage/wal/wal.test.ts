@@ -15,7 +15,8 @@ function fromHex(text: string): Uint8Array {
   return Uint8Array.from(text.split(' '), (byte) => Number.parseInt(byte, 16));
 }
 
-// Bytes of a log that etcd 3.4.23 wrote. Where a record's data is not known, the chain starts from the checksum before it.
+// Bytes of a log that etcd 3.4.23 wrote. Where a record's data is not known, the chain starts from the
+// checksum before it.
 const metadataCrc = crcOf('08 01 10 fc b5 88 d4 09 1a 16');
 const confChangeCrc = crcOf('08 02 10 a5 f4 ce a2 09 1a 66');
 
@@ -26,14 +27,14 @@ function crcOf(record: string): number {
   return parseRecord(whole, 0, whole.length)?.crc ?? -1;
 }
 
-describe('frames are those of etcd', () => {
+describe("frames match etcd's", () => {
   it('writes the crc record that starts a log', () => {
     const writer = new FrameWriter(0);
     writer.append(RecordType.crc, null);
     expect(writer.view()).toEqual(fromHex('04 00 00 00 00 00 00 84 08 04 10 00 00 00 00 00'));
   });
 
-  it('writes the empty snapshot record behind the metadata', () => {
+  it('writes the empty snapshot record after the metadata', () => {
     const writer = new FrameWriter(metadataCrc);
     writer.append(RecordType.snapshot, fromHex('08 00 10 00'));
     expect(writer.view()).toEqual(
@@ -41,7 +42,7 @@ describe('frames are those of etcd', () => {
     );
   });
 
-  it('writes a hard state without padding behind the first entry', () => {
+  it('writes a hard state without padding after the first entry', () => {
     const writer = new FrameWriter(confChangeCrc);
     writer.append(RecordType.state, fromHex('08 01 10 00 18 01'));
     expect(writer.view()).toEqual(
@@ -49,7 +50,7 @@ describe('frames are those of etcd', () => {
     );
   });
 
-  it('pads every frame to 8 bytes with zeros and says how much', () => {
+  it('pads every frame to 8 bytes with zeros and records the padding', () => {
     const writer = new FrameWriter(0);
     for (let length = 0; length < 40; length++) {
       writer.clear();
@@ -72,7 +73,7 @@ describe('names', () => {
     expect(parseSegmentName(name)).toEqual({ sequence: 26, firstIndex: 4096 });
   });
 
-  it('leaves other files alone', () => {
+  it('ignores other file names', () => {
     for (const name of [
       '0.tmp',
       '000000000000001a-0000000000001000.wal.broken',
@@ -102,7 +103,7 @@ describe('mustSync', () => {
 });
 
 describe('create', () => {
-  it('writes crc, metadata and an empty snapshot, and names the directory last', () => {
+  it('writes crc, metadata and an empty snapshot, and renames the directory last', () => {
     const bench = new WalBench();
     bench.settle();
     bench.host.lines.length = 0;
@@ -129,7 +130,7 @@ describe('create', () => {
     expect(walExists(bench.disk, directory)).toBe(true);
   });
 
-  it('is durable when a sync completes, and either there or not before', () => {
+  it('is atomic, and durable once a sync completes', () => {
     for (let steps = 0; steps <= 6; steps++) {
       for (let seed = 0; seed < 20; seed++) {
         const bench = new WalBench(`create ${steps} ${seed}`);
@@ -159,7 +160,7 @@ describe('create', () => {
 });
 
 describe('save and sync', () => {
-  it('keeps what is saved until the log is ready, then writes it and completes the waiting syncs in order', () => {
+  it('buffers saves until the WAL is ready, then completes the waiting syncs in order', () => {
     const bench = new WalBench();
     const wal = bench.create();
     wal.save(state(1, 1, 0), [entry(1)]);
@@ -186,10 +187,10 @@ describe('save and sync', () => {
     expect(bench.recover().entries.map(({ index }) => index)).toEqual([1, 2, 3]);
   });
 
-  it('hands on tokens that are not its own', () => {
+  it('ignores tokens that are not its own', () => {
     const { wal } = walWith([]);
     expect(wal.onDisk(stepToken + 1)).toBe(false);
-    expect(() => wal.onDisk(stepToken)).toThrow('a completed step of the log');
+    expect(() => wal.onDisk(stepToken)).toThrow('while none was in flight');
   });
 
   it('writes no empty hard state', () => {
@@ -200,8 +201,8 @@ describe('save and sync', () => {
   });
 });
 
-describe('cut', () => {
-  it('goes on in a file with crc, metadata and hard state, named when both files are durable', () => {
+describe('segment rotation', () => {
+  it('starts a file with crc, metadata and hard state, and renames it when both files are durable', () => {
     const { bench, wal } = walWith([[state(3, 2, 0), [entry(1)]]], 400);
     bench.host.lines.length = 0;
     wal.save(null, [entry(2, 3, 'x'.repeat(400))]);
@@ -253,7 +254,7 @@ describe('cut', () => {
     expect(bench.recover().entries.length).toBe(61);
   });
 
-  it('removes a half-made segment at recovery', () => {
+  it('removes a temporary segment during recovery', () => {
     const { bench, wal } = walWith([[state(1, 1, 0), [entry(1)]]], 400);
     wal.save(null, [entry(2, 1, 'x'.repeat(400))]);
     bench.crash('keep');
@@ -270,7 +271,7 @@ describe('cut', () => {
   });
 });
 
-it('with preallocation small writes seldom make a file grow, and finished files are as without', () => {
+it('with preallocation, small writes rarely grow the file and finished segments are unchanged', () => {
   const written = (preallocationBytes: number) => {
     const bench = Object.assign(new WalBench('wal', 5120), { preallocationBytes });
     const wal = bench.create();
@@ -282,8 +283,8 @@ it('with preallocation small writes seldom make a file grow, and finished files 
       bench.settle();
       sizes.add(bench.disk.sizeBytes(firstPath));
     }
-    const { entries, cutBytes } = bench.recover();
-    return { sizes: sizes.size, kept: [bench.disk.read(firstPath, 0, 1e6), entries, cutBytes] };
+    const { entries, truncatedBytes } = bench.recover();
+    return { sizes: sizes.size, kept: [bench.disk.read(firstPath, 0, 1e6), entries, truncatedBytes] };
   };
   const [plain, ahead] = [written(0), written(2000)];
   expect(ahead.kept).toEqual(plain.kept);
@@ -291,7 +292,7 @@ it('with preallocation small writes seldom make a file grow, and finished files 
   expect(ahead.sizes).toBeLessThan(6);
 });
 
-it('a crash that brings back the preallocated size under a longer record leaves a log that can be read', () => {
+it('the WAL stays readable if a crash reverts the file to its preallocated size in the middle of a record', () => {
   for (let dataBytes = 1; dataBytes < 100; dataBytes += 8) {
     const bench = Object.assign(new WalBench(), { preallocationBytes: 2000 });
     const wal = bench.create();

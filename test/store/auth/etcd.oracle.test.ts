@@ -8,18 +8,18 @@ import { readDatabase } from '../../../core/storage/backend/database.ts';
 import { decodeUser, encodeUser, type Permission } from '../../../core/store/auth/records.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
-import { doHere, doThere, type Operation, randomOperation, wordsHere, wordsThere } from './operations.ts';
+import { runOnStore, runOnEtcd, type Operation, randomOperation, formatOurOutcome, formatEtcdOutcome } from './operations.ts';
 import { AuthBench, errorOf } from './support.ts';
 
 const operationCount = 350;
 const operationKinds = 13;
 const requestCount = 250;
 
-/** The same operations on a real etcd and here. */
+/** Runs the same operations on a real etcd (`there`) and on detcd's store (`here`). */
 class Pair {
   readonly here = new AuthBench();
   readonly there: EtcdProcess;
-  /** Kinds that were done at least once, and errors met. */
+  /** The operation kinds that succeeded at least once, and the errors seen. */
   readonly done = new Set<Operation['kind']>();
   readonly refused = new Set<string>();
   private readonly passwords = new Map<string, string>();
@@ -31,10 +31,10 @@ class Pair {
   async run(operation: Operation): Promise<void> {
     if (isLooserIn34(this.here, operation)) return;
     const before = this.here.auth.enabled;
-    const here = doHere(this.here.auth, operation);
-    const there = await doThere(this.there, operation);
-    expect(`${JSON.stringify(operation)}: ${wordsHere(here)}`).toBe(
-      `${JSON.stringify(operation)}: ${wordsThere(there)}`,
+    const here = runOnStore(this.here.auth, operation);
+    const there = await runOnEtcd(this.there, operation);
+    expect(`${JSON.stringify(operation)}: ${formatOurOutcome(here)}`).toBe(
+      `${JSON.stringify(operation)}: ${formatEtcdOutcome(there)}`,
     );
     if (here !== null) {
       this.refused.add(here);
@@ -60,15 +60,15 @@ class Pair {
     }
   }
 
-  /** Whether it could sign in, which must be the same here. */
+  /** Authenticates on both sides, expects the same result and returns whether it succeeded. */
   async signIn(name: string): Promise<boolean> {
     this.there.token = null;
     if (!this.here.auth.enabled) return false;
     const password = this.passwords.get(name) ?? '';
     const reply = await this.there.reply('auth/authenticate', { name, password });
     const here = errorOf(this.here.auth.checkPassword(text(name), text(password)));
-    // What 3.4 does with a password for a user without one is left out: it stores it.
-    expect(`${name} ${wordsHere(here)}`).toBe(`${name} ${wordsThere(reply)}`);
+    // Not compared: etcd 3.4 stores a password that is given for a no-password user.
+    expect(`${name} ${formatOurOutcome(here)}`).toBe(`${name} ${formatEtcdOutcome(reply)}`);
     if (reply.kind === 'ok') this.there.token = String(reply.body['token']);
     return reply.kind === 'ok';
   }
@@ -76,13 +76,13 @@ class Pair {
   async compareLists(): Promise<void> {
     const users = await this.there.reply('auth/user/list', {});
     const roles = await this.there.reply('auth/role/list', {});
-    if (users.kind === 'error' || roles.kind === 'error') throw new Error('lists refused');
+    if (users.kind === 'error' || roles.kind === 'error') throw new Error('listing users or roles failed');
     expect(this.here.auth.userList()).toEqual(((users.body['users'] as string[]) ?? []).map(text));
     expect(this.here.auth.roleList()).toEqual(((roles.body['roles'] as string[]) ?? []).map(text));
   }
 }
 
-/** 3.4 finds only the first of several permissions on one key, and then grants the same one twice. */
+/** etcd 3.4 finds only the first of several permissions on one key, so it can store a duplicate. */
 function isLooserIn34({ auth }: AuthBench, operation: Operation): boolean {
   if (operation.kind !== 'grantPermission') return false;
   const known = auth.roleGet(text(operation.name));
@@ -97,7 +97,7 @@ function fromGateway(perm: Partial<Permission>): Permission {
   return { permType: perm.permType ?? 'READ', key: bytes(perm.key), range_end: bytes(perm.range_end) };
 }
 
-/** The pairs of the auth buckets of a database file, passwords blotted out. */
+/** The contents of a database file's auth buckets, with password hashes masked. */
 function bucketsOf(file: Uint8Array): string[] {
   const { root } = readDatabase(file);
   return [Buckets.auth, Buckets.authUsers, Buckets.authRoles].flatMap((name) => {
@@ -113,14 +113,14 @@ function bucketsOf(file: Uint8Array): string[] {
 
 function withoutHash(bytes: Uint8Array): Uint8Array {
   const user = decodeUser(bytes);
-  // Ours has nothing else in it than what the decoder knows, nor has etcd's.
+  // Re-encoding must reproduce the bytes, so neither side stores fields unknown to the decoder.
   expect(Buffer.from(encodeUser(user)).toString('hex')).toBe(Buffer.from(bytes).toString('hex'));
-  // 3.4 stores a new password for users that are to have none.
+  // etcd 3.4 stores a changed password even for a no-password user.
   const present = user.password !== emptyByteString && user.options?.no_password !== true;
   return encodeUser({ ...user, password: text(present ? 'hash' : '') });
 }
 
-describe.runIf(hasEtcd)('beside a real etcd', () => {
+describe.runIf(hasEtcd)('auth compared with a real etcd', () => {
   let etcd: EtcdProcess;
   let pair: Pair;
   const random = new RandomStream('auth/oracle');
@@ -131,7 +131,7 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
     return () => etcd.end();
   });
 
-  it(`${operationCount} random operations: the same errors, users, roles and permissions`, async () => {
+  it(`${operationCount} random operations give the same errors, users, roles and permissions`, async () => {
     for (let i = 0; i < operationCount; i++) {
       await pair.run(randomOperation(random));
       if (i % 50 === 49) await pair.compareLists();
@@ -140,7 +140,7 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
     expect(pair.refused.size).toBeGreaterThan(8);
   });
 
-  it(`${requestCount} random requests of users: allowed and denied alike`, async () => {
+  it(`${requestCount} random user requests are allowed and denied identically`, async () => {
     const users = await populate(pair);
     const seen = new Map<string, number>();
     for (const name of users) {
@@ -149,8 +149,8 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
         const request = randomRequest(random);
         const here = checkAuth(pair.here.auth, pair.here.as(name), request, () => []);
         const there = await send(etcd, request);
-        const words = JSON.stringify(request);
-        expect(`${name} ${words}: ${wordsHere(here)}`).toBe(`${name} ${words}: ${wordsThere(there)}`);
+        const requestJson = JSON.stringify(request);
+        expect(`${name} ${requestJson}: ${formatOurOutcome(here)}`).toBe(`${name} ${requestJson}: ${formatEtcdOutcome(there)}`);
         seen.set(here ?? 'ok', (seen.get(here ?? 'ok') ?? 0) + 1);
       }
     }
@@ -158,25 +158,25 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
     expect(seen.get('permissionDenied')).toBeGreaterThan(requestCount / 10);
   });
 
-  it('what nobody, and who may not, is told', async () => {
+  it('unauthenticated and unauthorized clients get the same errors', async () => {
     const put: RequestOp = { kind: 'put', put: { key: text('a') } };
     etcd.token = null;
-    expect(wordsThere(await send(etcd, put))).toBe(wordsHere(checkAuth(pair.here.auth, null, put, () => [])));
-    expect(wordsThere(await etcd.reply('auth/user/list', {}))).toBe(
-      wordsHere(pair.here.auth.checkAdmin(null)),
+    expect(formatEtcdOutcome(await send(etcd, put))).toBe(formatOurOutcome(checkAuth(pair.here.auth, null, put, () => [])));
+    expect(formatEtcdOutcome(await etcd.reply('auth/user/list', {}))).toBe(
+      formatOurOutcome(pair.here.auth.checkAdmin(null)),
     );
     etcd.token = 'abcdefghijklmnop.1';
-    expect(wordsThere(await send(etcd, put))).toBe(wordsHere('invalidAuthToken'));
+    expect(formatEtcdOutcome(await send(etcd, put))).toBe(formatOurOutcome('invalidAuthToken'));
     expect(errorOf(pair.here.auth.authInfo(text(etcd.token), 0))).toBe('invalidAuthToken');
     await pair.signIn('u0');
     const own = await etcd.reply('auth/user/get', { name: 'u0' });
     const other = await etcd.reply('auth/user/get', { name: 'u1' });
     const { auth } = pair.here;
-    expect(wordsThere(own)).toBe(wordsHere(auth.checkUserGet(pair.here.as('u0'), text('u0'))));
-    expect(wordsThere(other)).toBe(wordsHere(auth.checkUserGet(pair.here.as('u0'), text('u1'))));
+    expect(formatEtcdOutcome(own)).toBe(formatOurOutcome(auth.checkUserGet(pair.here.as('u0'), text('u0'))));
+    expect(formatEtcdOutcome(other)).toBe(formatOurOutcome(auth.checkUserGet(pair.here.as('u0'), text('u1'))));
     for (const role of ['r0', 'r1', 'root', 'nowhere']) {
       const reply = await etcd.reply('auth/role/get', { role });
-      expect(wordsThere(reply)).toBe(wordsHere(auth.checkRoleGet(pair.here.as('u0'), text(role))));
+      expect(formatEtcdOutcome(reply)).toBe(formatOurOutcome(auth.checkRoleGet(pair.here.as('u0'), text(role))));
     }
     for (const [method, body] of [
       ['auth/user/list', {}],
@@ -184,11 +184,11 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
       ['auth/enable', {}],
       ['cluster/member/remove', { ID: 1 }],
     ] as const) {
-      expect(wordsThere(await etcd.reply(method, body))).toBe(wordsHere(auth.checkAdmin(pair.here.as('u0'))));
+      expect(formatEtcdOutcome(await etcd.reply(method, body))).toBe(formatOurOutcome(auth.checkAdmin(pair.here.as('u0'))));
     }
   });
 
-  it('its database and ours hold the same bytes', async () => {
+  it('both databases hold the same bytes', async () => {
     await etcd.stop();
     pair.here.commit();
     const ours = bucketsOf(pair.here.storage.file());
@@ -197,7 +197,7 @@ describe.runIf(hasEtcd)('beside a real etcd', () => {
   });
 });
 
-/** Enables auth with a few users that have a role of random permissions each. */
+/** Enables auth with a few users, each with roles that have random permissions. */
 async function populate(pair: Pair): Promise<readonly string[]> {
   const random = new RandomStream('auth/oracle/populate');
   const users = ['u0', 'u1', 'u2', 'u3', 'u4'];
@@ -242,7 +242,7 @@ function randomRequest(random: RandomStream): RequestOp {
   }
 }
 
-/** Not an end at or before the key: whether a range without keys is allowed depends on the shape of etcd's tree. */
+/** Avoids empty ranges, for which etcd's result depends on the shape of its interval tree. */
 function randomEnd(random: RandomStream, key: ByteString): ByteString {
   for (;;) {
     const end = random.pick(requestEnds) as ByteString;
@@ -250,7 +250,7 @@ function randomEnd(random: RandomStream, key: ByteString): ByteString {
   }
 }
 
-/** Without what 3.4 does not check: nested txns, previous values of puts, leases. */
+/** Avoids what etcd 3.4 does not check: nested txns, and the `prev_kv` and lease of puts. */
 function randomTxn(random: RandomStream, key: ByteString, range_end: ByteString): TxnRequest {
   const op: RequestOp = random.chance(1, 2)
     ? { kind: 'put', put: { key } }

@@ -10,7 +10,7 @@ import {
 } from '../../../core/store/auth/permissions.ts';
 import { permissionTypes } from '../../../core/store/auth/records.ts';
 
-/** All keys of up to three letters: every gap between two of them has a key in it, or holds none of interest. */
+/** The alphabet. All keys of up to three letters are enough to probe every relevant gap between intervals. */
 const letters = ['\0', 'a', 'b', '\xff'];
 const keys = ['', ...letters, ...pairs(letters), ...triples(letters)].sort((a, b) =>
   a < b ? -1 : a > b ? 1 : 0,
@@ -28,7 +28,7 @@ function inside(key: string, { low, high }: Interval): boolean {
   return key >= low && (high === null || key < high);
 }
 
-/** Ends of up to two letters, so that the keys of three tell any two intervals apart. */
+/** Bounds have at most two letters, so three-letter keys distinguish any two intervals. */
 const bound = fc.constantFrom(...keys.filter((key) => key.length <= 2)) as fc.Arbitrary<ByteString>;
 const interval: fc.Arbitrary<Interval> = fc.record({
   low: bound,
@@ -40,13 +40,13 @@ describe('a union of intervals', () => {
     let contained = 0;
     let refused = 0;
     fc.assert(
-      fc.property(fc.array(interval, { maxLength: 6 }), interval, (intervals, asked) => {
-        const wanted = keys.filter((key) => inside(key, asked));
-        fc.pre(asked.high === null || asked.low < asked.high);
+      fc.property(fc.array(interval, { maxLength: 6 }), interval, (intervals, queried) => {
+        const wanted = keys.filter((key) => inside(key, queried));
+        fc.pre(queried.high === null || queried.low < queried.high);
         const expected = wanted.every((key) => intervals.some((each) => inside(key, each)));
-        // No end: there is always a key behind the last one here.
-        const open = asked.high !== null || intervals.some((each) => each.high === null);
-        expect(new IntervalUnion(intervals).contains(asked)).toBe(expected && open);
+        // An unbounded range includes keys after the last one listed here.
+        const open = queried.high !== null || intervals.some((each) => each.high === null);
+        expect(new IntervalUnion(intervals).contains(queried)).toBe(expected && open);
         if (expected && open) contained++;
         else refused++;
       }),
@@ -61,17 +61,17 @@ describe('a union of intervals', () => {
       fc.property(
         fc.array(interval, { maxLength: 6 }),
         fc.array(interval, { maxLength: 8 }),
-        (intervals, asked) => {
+        (intervals, queried) => {
           const forwards = new IntervalUnion(intervals);
           const backwards = new IntervalUnion([...intervals].reverse());
-          for (const each of asked) expect(backwards.contains(each)).toBe(forwards.contains(each));
+          for (const each of queried) expect(backwards.contains(each)).toBe(forwards.contains(each));
         },
       ),
       { numRuns: 500 },
     );
   });
 
-  it('joins intervals that touch or overlap, and no others', () => {
+  it('merges only intervals that touch or overlap', () => {
     const union = new IntervalUnion([
       { low: text('c'), high: text('e') },
       { low: text('a'), high: text('b') },
@@ -90,7 +90,7 @@ describe('a union of intervals', () => {
     expect(holds('', 'a')).toBe(false);
   });
 
-  it('holds a range without keys where the range starts', () => {
+  it('contains an empty range if it contains the range’s start', () => {
     const union = new IntervalUnion([{ low: text('b'), high: text('d') }]);
     const holds = (low: string, high: string): boolean =>
       union.contains({ low: text(low), high: text(high) });
@@ -98,7 +98,7 @@ describe('a union of intervals', () => {
     expect([holds('d', 'c'), holds('a', 'a'), holds('d', 'd')]).toEqual([false, false, false]);
   });
 
-  it('holds nothing for an interval without keys', () => {
+  it('contains nothing if its only interval is empty', () => {
     const union = new IntervalUnion([{ low: text('c'), high: text('c') }]);
     expect(union.contains(requestedInterval(text('c'), text('')))).toBe(false);
   });
@@ -111,7 +111,7 @@ describe("a user's access", () => {
     range_end: fc.oneof(bound, fc.constant('' as ByteString), fc.constant('\0' as ByteString)),
   });
 
-  it('is what the permissions of all roles allow, key by key', () => {
+  it('equals the union of its roles’ permissions for every key', () => {
     fc.assert(
       fc.property(fc.array(fc.array(permission, { maxLength: 4 }), { maxLength: 3 }), (granted) => {
         const roles = new Map(granted.map((keyPermission, i) => [text(`r${i}`), keyPermission] as const));
@@ -138,7 +138,7 @@ describe("a user's access", () => {
     );
   });
 
-  it('a permission on no key is invalid', () => {
+  it('a permission with an empty key or an empty range is invalid', () => {
     const valid = (key: string, range_end: string): boolean =>
       isValidPermission({ permType: 'READ', key: text(key), range_end: text(range_end) });
     expect([valid('a', ''), valid('a', '\0'), valid('a', 'b'), valid('\0', '\0')]).toEqual([

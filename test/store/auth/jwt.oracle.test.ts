@@ -5,10 +5,10 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { type ByteString, fromBytes, fromText as text, toBytes } from '../../../core/base/bytes.ts';
 import { type JwtSigner, JwtTokens } from '../../../core/store/auth/tokens.ts';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
-import { wordsHere, wordsThere } from './operations.ts';
+import { formatOurOutcome, formatEtcdOutcome } from './operations.ts';
 import { valueOf } from './support.ts';
 
-/** Both sides have the same pair of keys. */
+/** Both sides use the same key pair. */
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 
 const signer: JwtSigner = {
@@ -18,7 +18,7 @@ const signer: JwtSigner = {
     createVerify('sha256').update(toBytes(input)).verify(publicKey, toBytes(signature)),
 };
 
-describe.runIf(hasEtcd)('JWT beside a real etcd', () => {
+describe.runIf(hasEtcd)('JWTs compared with a real etcd', () => {
   let etcd: EtcdProcess;
   const tokens = new JwtTokens({ signer, originUnixSeconds: Math.floor(Date.now() / 1000) });
 
@@ -30,7 +30,7 @@ describe.runIf(hasEtcd)('JWT beside a real etcd', () => {
     const keys = `pub-key=${files.public},priv-key=${files.private}`;
     const args = ['--bcrypt-cost=4', `--auth-token=jwt,${keys},sign-method=RS256,ttl=10m`];
     try {
-      // It reads the keys once, as it starts.
+      // etcd reads the keys once, at startup.
       etcd = await EtcdProcess.start({ args });
     } finally {
       rmSync(directory, { recursive: true });
@@ -44,7 +44,7 @@ describe.runIf(hasEtcd)('JWT beside a real etcd', () => {
     await etcd.call('auth/enable', {});
   });
 
-  /** Two users, the grant and the first revision. */
+  /** The initial revision, plus two added users and one role grant. */
   const revision = 4;
 
   function made(username: string, at = revision): ByteString {
@@ -55,17 +55,17 @@ describe.runIf(hasEtcd)('JWT beside a real etcd', () => {
 
   async function put(token: string): Promise<string> {
     etcd.token = token;
-    return wordsThere(await etcd.reply('kv/put', { key: btoa('a'), value: btoa('b') }));
+    return formatEtcdOutcome(await etcd.reply('kv/put', { key: btoa('a'), value: btoa('b') }));
   }
 
-  it('it takes ours', async () => {
+  it('etcd accepts detcd’s tokens', async () => {
     expect(await put(made('root'))).toBe('ok');
-    expect(await put(made('ann'))).toBe(wordsHere('permissionDenied'));
-    expect(await put(made('root', revision - 1))).toBe(wordsHere('authOldRevision'));
-    expect(await put(`${made('root')}A`)).toBe(wordsHere('invalidAuthToken'));
+    expect(await put(made('ann'))).toBe(formatOurOutcome('permissionDenied'));
+    expect(await put(made('root', revision - 1))).toBe(formatOurOutcome('authOldRevision'));
+    expect(await put(`${made('root')}A`)).toBe(formatOurOutcome('invalidAuthToken'));
   });
 
-  it('we take its', async () => {
+  it('detcd accepts etcd’s tokens', async () => {
     etcd.token = null;
     const reply = await etcd.reply('auth/authenticate', { name: 'ann', password: 'pw' });
     if (reply.kind === 'error') throw new Error(reply.message);

@@ -1,4 +1,4 @@
-/** Operations on auth as data, done by our store or by a real etcd. */
+/** Auth operations as data, to run on detcd's store or on a real etcd. */
 import { fromText as text } from '../../../core/base/bytes.ts';
 import { type AuthErrorName, authErrors } from '../../../core/store/auth/errors.ts';
 import type { Permission } from '../../../core/store/auth/records.ts';
@@ -34,7 +34,10 @@ const keys = ['a', 'b', 'ba', 'c', '\xff', '\0'];
 const ends = ['', '', '\0', 'b', 'c', 'd', 'ba'];
 const types = ['READ', 'WRITE', 'READWRITE'] as const;
 
-/** One that may well be refused. Permissions on no key are left out: etcd 3.4 takes them. */
+/**
+ * A random operation, which may be invalid. Empty-range permissions are excluded because etcd 3.4 accepts
+ * them.
+ */
 export function randomOperation(random: RandomStream): Operation {
   const name = random.pick(userNames);
   const role = random.pick(roleNames);
@@ -84,8 +87,8 @@ function randomPermission(random: RandomStream): Permission {
   }
 }
 
-/** The error's name, or null. */
-export function doHere(auth: AuthStore, operation: Operation): AuthErrorName | null {
+/** Runs the operation on detcd's store. Returns the error's name, or null. */
+export function runOnStore(auth: AuthStore, operation: Operation): AuthErrorName | null {
   const hash = (password: string): Permission['key'] => unprotectedHasher.hash(text(password));
   switch (operation.kind) {
     case 'enable':
@@ -125,7 +128,7 @@ export function doHere(auth: AuthStore, operation: Operation): AuthErrorName | n
   }
 }
 
-export async function doThere(etcd: EtcdProcess, operation: Operation): Promise<GatewayReply> {
+export async function runOnEtcd(etcd: EtcdProcess, operation: Operation): Promise<GatewayReply> {
   switch (operation.kind) {
     case 'enable':
     case 'disable':
@@ -170,11 +173,11 @@ export async function doThere(etcd: EtcdProcess, operation: Operation): Promise<
   }
 }
 
-/** An outcome in words that are equal here and there. */
-export function wordsHere(error: AuthErrorName | null): string {
+/** Formats an outcome so that it can be compared with `formatEtcdOutcome`. */
+export function formatOurOutcome(error: AuthErrorName | null): string {
   return error === null ? 'ok' : `${authErrors[error].code} ${authErrors[error].message}`;
 }
 
-export function wordsThere(reply: GatewayReply): string {
+export function formatEtcdOutcome(reply: GatewayReply): string {
   return reply.kind === 'ok' ? 'ok' : `${reply.code} ${reply.message}`;
 }

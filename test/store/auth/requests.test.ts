@@ -10,15 +10,15 @@ function bench(): AuthBench {
   return made;
 }
 
-/** A request of a kind whose check looks at nothing but the kind. */
+/** A request with an empty body, for kinds whose permission check ignores the body. */
 function bare(kind: RequestKind): ClientRequest {
   return { kind, [kind]: {} } as unknown as ClientRequest;
 }
 
-describe('who may ask for what', () => {
+describe('required permissions', () => {
   const forRoot = requestKinds.filter((kind) => rpcs[kind].needs === 'root');
 
-  it.each(forRoot)('%s: root', (kind) => {
+  it.each(forRoot)('%s requires root', (kind) => {
     const made = bench();
     const check = (name: string): string | null => checkAuth(made.auth, made.as(name), bare(kind), () => []);
     expect([check('root'), check('ann'), check('nobody')]).toEqual([
@@ -27,13 +27,13 @@ describe('who may ask for what', () => {
       'permissionDenied',
     ]);
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe('userEmpty');
-    // Who is root now may, with whatever token: etcd looks at the role alone.
+    // A stale token is accepted, because etcd checks only the user's current role.
     expect(checkAuth(made.auth, { username: text('root'), revision: 1 }, bare(kind), () => [])).toBe(null);
     done(made.auth.disable());
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe(null);
   });
 
-  it('auth/linearizability: their own', () => {
+  it('a user may read only its own user record and roles', () => {
     const made = bench();
     const check = (request: ClientRequest): string | null =>
       checkAuth(made.auth, made.as('ann'), request, () => []);
@@ -44,7 +44,7 @@ describe('who may ask for what', () => {
   });
 });
 
-it('the previous pairs of a deleted range are read as a whole', () => {
+it('a delete with prev_kv needs read permission on the whole range', () => {
   const made = bench();
   const check = (end: string, prev_kv: boolean): string | null =>
     checkAuth(
@@ -56,7 +56,7 @@ it('the previous pairs of a deleted range are read as a whole', () => {
   expect([check('x', false), check('', true), check('x', true)]).toEqual([null, null, 'permissionDenied']);
 });
 
-it('someone without a revision is nobody', () => {
+it('auth revision 0 counts as unauthenticated', () => {
   const made = bench();
   expect(made.auth.checkPut({ username: text('ann'), revision: 0 }, text('w'))).toBe('userEmpty');
   expect(made.auth.checkPut({ username: text('ann'), revision: 1 }, text('w'))).toBe('authOldRevision');

@@ -23,7 +23,7 @@ describe('records', () => {
   const options = { no_password: false };
 
   it.each([
-    // Written by an etcd 3.4.23; the password of the second is cut short.
+    // Written by etcd 3.4.23. The second user's password is truncated.
     ['0a036e703222020801', { name: 'np2', password: '', roles: [], options: { no_password: true } }],
     ['0a016f120224321a01711a01722200', { name: 'o', password: '$2', roles: ['q', 'r'], options }],
     // Before 3.4 there were no options.
@@ -49,7 +49,7 @@ describe('records', () => {
     ]);
   });
 
-  it('of no known permission type are kept, and permit nothing', () => {
+  it('with an unknown permission type are preserved and grant nothing', () => {
     const role = decodeRole(bytesOf('0a0172120508031201 6b'.replace(' ', '')));
     expect(role.keyPermission).toEqual([{ permType: 3, key: 'k', range_end: '' }]);
     expect(hexOf(encodeRole(role))).toBe('0a01721205080312016b');
@@ -61,7 +61,7 @@ describe('records', () => {
 });
 
 describe('the store', () => {
-  it('makes its buckets with revision 1, once', () => {
+  it('creates its buckets once, with revision 1', () => {
     const bench = new AuthBench();
     expect(bench.buckets()).toEqual([`${Buckets.auth}/authRevision=0000000000000001`]);
     expect(bench.backend.bucketNames()).toEqual(['auth', 'authRoles', 'authUsers']);
@@ -73,7 +73,7 @@ describe('the store', () => {
     ]);
   });
 
-  it('makes them in the backend of a snapshot, too, if they are missing there', () => {
+  it('creates missing buckets in a snapshot’s backend', () => {
     const bench = new AuthBench();
     bench.addUser('ann');
     const empty = new StorageBench('empty').backend();
@@ -83,7 +83,7 @@ describe('the store', () => {
     expect(empty.bucketNames()).toEqual(['auth', 'authRoles', 'authUsers']);
   });
 
-  it('holds after a restart what it held before', () => {
+  it('keeps its data across a restart', () => {
     const bench = new AuthBench();
     bench.enable();
     bench.addUserWith('ann', permission('READ', 'a', 'c'), permission('WRITE', 'b'));
@@ -102,7 +102,7 @@ describe('the store', () => {
     expect(bench.buckets()[0]).toBe('auth/authEnabled=00');
   });
 
-  it('a refusal changes nothing', () => {
+  it('a rejected operation changes nothing', () => {
     const bench = new AuthBench();
     bench.enable();
     bench.addUserWith('ann', permission('READ', 'a'));
@@ -155,7 +155,7 @@ describe('the store', () => {
     expect(bench.buckets()).toEqual(before);
   });
 
-  it('root may go while auth is off', () => {
+  it('root can be deleted while auth is disabled', () => {
     const bench = new AuthBench();
     bench.enable();
     done(bench.auth.disable());
@@ -164,7 +164,7 @@ describe('the store', () => {
     expect(bench.auth.enable()).toBe('rootUserNotExist');
   });
 
-  it('a deleted role is gone from its users, whose other roles stay', () => {
+  it('deleting a role revokes it from its users and keeps their other roles', () => {
     const bench = new AuthBench();
     bench.enable();
     for (const name of ['ann', 'bob']) {
@@ -193,12 +193,12 @@ describe('the store', () => {
     expect(bench.auth.roleList()).toEqual(['Z', 'a', 'b', text('ö')]);
   });
 
-  it('permissions on no key that an older etcd stored allow nothing', () => {
+  it('invalid permissions stored by an older etcd grant nothing', () => {
     const bench = new AuthBench();
     bench.enable();
     bench.addUserWith('ann');
     const tx = bench.backend.lock();
-    // One on the empty key up to "\0" and one from "b" to "a".
+    // Two permissions: from the empty key to "\0", and from "b" to "a".
     tx.put(Buckets.authRoles, text('ann-role'), bytesOf('0a08616e6e2d726f6c6512031a010012061201621a0161'));
     bench.backend.unlock();
     bench.restart();
@@ -207,7 +207,7 @@ describe('the store', () => {
     expect(bench.auth.checkRange(bench.as('ann'), text('a'), text('\0'))).toBe('permissionDenied');
   });
 
-  it('users may look at themselves and at their roles', () => {
+  it('users may read their own record and their roles', () => {
     const bench = new AuthBench();
     bench.enable();
     bench.addUserWith('ann');
@@ -231,7 +231,7 @@ describe('the store', () => {
 });
 
 describe('errors', () => {
-  it('have codes that gRPC knows and texts of their own', () => {
+  it('have valid gRPC codes and distinct messages', () => {
     const texts = Object.values(authErrors).map((each) => each.message);
     expect(new Set(texts).size).toBe(texts.length);
     for (const [name, { code, message, outcome }] of Object.entries(authErrors)) {
@@ -252,7 +252,7 @@ describe('requests', () => {
       5,
     );
 
-  it('each does what its name says', () => {
+  it('each kind of auth request takes effect and returns its response', () => {
     const bench = new AuthBench();
     const header = { cluster_id: 0n, member_id: 0n, revision: 5, raft_term: 0 };
     const a = text('a');
@@ -301,7 +301,7 @@ describe('requests', () => {
     expect(isAuthRequest({ kind: 'put' })).toBe(false);
   });
 
-  it('refusals become the errors that clients know', () => {
+  it('rejections are returned as etcd’s errors', () => {
     const bench = new AuthBench();
     expect(run(bench, { kind: 'role_get', role_get: { role: text('r') } })).toEqual({
       kind: 'error',
@@ -317,7 +317,7 @@ describe('requests', () => {
     );
   });
 
-  it('a password never goes into the log; one that does is hashed when it is applied', () => {
+  it('passwords are hashed before proposing, and plaintext ones in the log are hashed at apply time', () => {
     const bench = new AuthBench();
     const add: AuthRequest = { kind: 'user_add', user_add: { name: text('a'), password: text('secret') } };
     const proposed = withHashedPassword(bench.auth, add, () => emptyByteString);
@@ -325,7 +325,7 @@ describe('requests', () => {
       kind: 'user_add',
       user_add: { name: 'a', hashedPassword: btoa(unprotectedHasher.hash(text('secret'))) },
     });
-    // An etcd 3.4 among the members looks for nothing else.
+    // An etcd 3.4 member reads only the plaintext password.
     expect(withHashedPassword(bench.auth, add, (password) => password)).toMatchObject({
       user_add: { password: 'secret' },
     });
@@ -361,7 +361,7 @@ describe('requests', () => {
   });
 });
 
-it('the simulation hash tells passwords apart and is one', () => {
+it('the simulation hasher matches only the right password', () => {
   const hash = unprotectedHasher.hash(text('pw'));
   expect(toBytes(hash).every((byte) => byte < 0x80)).toBe(true);
   expect(unprotectedHasher.matches(hash, text('pw'))).toBe(true);

@@ -1,7 +1,7 @@
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import type { Backend, BackendHooks } from '../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
-import type { AuthAnswer, AuthErrorName } from '../../../core/store/auth/errors.ts';
+import type { AuthResult, AuthErrorName } from '../../../core/store/auth/errors.ts';
 import type { Permission, PermissionType } from '../../../core/store/auth/records.ts';
 import { AuthStore } from '../../../core/store/auth/store.ts';
 import {
@@ -19,14 +19,14 @@ export function permission(permType: PermissionType, key: string, rangeEnd = '')
   return { permType, key: text(key), range_end: text(rangeEnd) };
 }
 
-/** The value of an answer; fails on a refusal. */
-export function valueOf<Value>(answer: AuthAnswer<Value>): Value {
-  if (answer.kind === 'refused') throw new Error(`refused: ${answer.error}`);
-  return answer.value;
+/** Returns the result's value, or throws if it is an error. */
+export function valueOf<Value>(result: AuthResult<Value>): Value {
+  if (result.kind === 'refused') throw new Error(`refused: ${result.error}`);
+  return result.value;
 }
 
-export function errorOf(answer: AuthAnswer<unknown>): AuthErrorName | null {
-  return answer.kind === 'refused' ? answer.error : null;
+export function errorOf(result: AuthResult<unknown>): AuthErrorName | null {
+  return result.kind === 'refused' ? result.error : null;
 }
 
 /** One member's auth: its disk, backend, tokens and store. */
@@ -48,7 +48,7 @@ export class AuthBench {
     return AuthStore.open(this.backend, { tokens: this.tokens, hasher: unprotectedHasher });
   }
 
-  /** Stops after a commit and starts from the disk, with tokens gone as memory is. */
+  /** Commits and reopens from disk. In-memory tokens are lost. */
   restart(): void {
     this.commit();
     this.tokens = newTokens();
@@ -70,26 +70,26 @@ export class AuthBench {
     for (const each of permissions) done(this.auth.roleGrantPermission(text(name), each));
   }
 
-  /** A user with a role of its own that has these permissions. */
+  /** Adds a user with its own role, which has these permissions. */
   addUserWith(name: string, ...permissions: readonly Permission[]): void {
     this.addUser(name);
     this.addRole(`${name}-role`, ...permissions);
     done(this.auth.userGrantRole(text(name), text(`${name}-role`)));
   }
 
-  /** Makes root and enables auth. */
+  /** Creates root and enables auth. */
   enable(): void {
     this.addUser('root');
     done(this.auth.userGrantRole(text('root'), text('root')));
     done(this.auth.enable());
   }
 
-  /** Someone who signed in just now. */
+  /** The AuthInfo of this user at the current auth revision. */
   as(name: string): AuthInfo {
     return { username: text(name), revision: this.auth.revision };
   }
 
-  /** Pairs of the three buckets, as written. */
+  /** The raw contents of the three auth buckets. */
   buckets(): string[] {
     const view = this.backend.read();
     const lines: string[] = [];

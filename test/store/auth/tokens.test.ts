@@ -20,7 +20,7 @@ describe('simple tokens', () => {
     return bench;
   }
 
-  it('the letters come from the given stream, all 52 of them', () => {
+  it('draw from all 52 letters using the given random stream', () => {
     const tokens = newTokens();
     const drawn = Array.from({ length: 60 }, () => tokens.newSimpleToken());
     expect(newTokens().newSimpleToken()).toBe(drawn[0]);
@@ -29,7 +29,7 @@ describe('simple tokens', () => {
     expect(drawn.every((each) => each.length === 16)).toBe(true);
   });
 
-  it("end with the user's password and with the user; others' go on", () => {
+  it('are invalidated for one user when its password changes or it is deleted', () => {
     const bench = ready();
     const root = signIn(bench, 'root', 1);
     const ann = signIn(bench, 'ann', 2);
@@ -43,7 +43,7 @@ describe('simple tokens', () => {
     expect(errorOf(bench.auth.authInfo(root, 0))).toBe(null);
   });
 
-  it('end when auth is disabled, at a restart and with a snapshot', () => {
+  it('are invalidated by disabling auth, a restart or a snapshot', () => {
     const bench = ready();
     const before = signIn(bench, 'root', 1);
     done(bench.auth.disable());
@@ -59,7 +59,7 @@ describe('simple tokens', () => {
     expect(errorOf(bench.auth.authInfo(third, 0))).toBe('invalidAuthToken');
   });
 
-  it('that nobody uses any more do not pile up', () => {
+  it('are dropped once expired, so unused ones do not accumulate', () => {
     const tokens = new SimpleTokens(new RandomStream('pile'), 10);
     tokens.enable();
     const grant = (index: number, seconds: number): ByteString => {
@@ -76,7 +76,7 @@ describe('simple tokens', () => {
     expect(tokens.size).toBe(2);
   });
 
-  it('are not kept while auth is off', () => {
+  it('are not stored while auth is disabled', () => {
     const tokens = newTokens();
     const grant = { username: text('u'), revision: 1, index: 1, simpleToken: text('letters'), nowNs: 0 };
     expect(valueOf(tokens.assign(grant))).toBe('letters.1');
@@ -84,8 +84,8 @@ describe('simple tokens', () => {
   });
 });
 
-describe('signing in', () => {
-  it('without auth, without such a user, without a password, with a wrong one', () => {
+describe('Authenticate', () => {
+  it('fails if auth is disabled, the user is unknown or has no password, or the password is wrong', () => {
     const bench = new AuthBench();
     const check = (name: string, password: string): string | null =>
       errorOf(bench.auth.checkPassword(text(name), text(password)));
@@ -100,7 +100,7 @@ describe('signing in', () => {
     expect([check('root', 'x'), check('root', "root's"), apply('root')]).toEqual(['authFailed', null, null]);
   });
 
-  it('a user without a password gets none, whatever is given', () => {
+  it('never stores a password for a no-password user', () => {
     const bench = new AuthBench();
     done(bench.auth.userAdd({ name: text('cert'), hashedPassword: text('given'), no_password: true }));
     expect(bench.buckets()[1]).toBe('authUsers/cert=0a046365727422020801');
@@ -108,7 +108,7 @@ describe('signing in', () => {
     expect(bench.buckets()[1]).toBe('authUsers/cert=0a046365727422020801');
   });
 
-  it('the member itself can ask as root only while tokens are in use', () => {
+  it('the member can act as root only while the token provider is enabled', () => {
     const bench = new AuthBench();
     bench.enable();
     expect(valueOf(bench.auth.rootInfo())).toEqual(bench.as('root'));
@@ -116,7 +116,7 @@ describe('signing in', () => {
     expect(errorOf(bench.auth.rootInfo())).toBe('invalidAuthToken');
   });
 
-  it('a request without a token is nobody, which apply refuses', () => {
+  it('a request without a token has no user and is rejected at apply time', () => {
     const bench = new AuthBench();
     expect(bench.auth.checkPut(null, text('a'))).toBe(null);
     expect(bench.auth.checkAdmin(null)).toBe(null);
@@ -147,7 +147,7 @@ describe('JWT', () => {
 
   const head = '{"alg":"HS256","typ":"JWT"}';
 
-  it('is header, claims and signature, in that form', () => {
+  it('consists of header, claims and signature', () => {
     const [header = '', payload = '', signature = ''] = token.split('.');
     const decoded = (part: string): string => Buffer.from(part, 'base64url').toString();
     expect(decoded(header)).toBe(head);
@@ -156,13 +156,13 @@ describe('JWT', () => {
     expect(tokens.awaitedIndex(token)).toBe(0);
   });
 
-  it('is good until it expires, whatever the revision is now', () => {
+  it('resolves until it expires, regardless of the current auth revision', () => {
     expect(tokens.info(token, 99, 5 * nsPerSecond)).toEqual({ username: text('öl'), revision: 12 });
     expect(tokens.info(token, 99, 65 * nsPerSecond - 1)).not.toBe(null);
     expect(tokens.info(token, 99, 65 * nsPerSecond)).toBe(null);
   });
 
-  it('is read strictly', () => {
+  it('is rejected if its header, claims or format are invalid', () => {
     const good = { exp: originUnixSeconds + 60, revision: 3, username: 'ann' };
     const json = JSON.stringify(good);
     const read = (each: ByteString): unknown => tokens.info(each, 3, 0);
@@ -197,14 +197,14 @@ describe('JWT', () => {
     for (const [i, each] of bad.entries()) expect([i, read(each)]).toEqual([i, null]);
   });
 
-  it('holds text: bytes that are no UTF-8 are refused, not replaced', () => {
+  it('is rejected if it contains invalid UTF-8', () => {
     const claims = `{"exp":${originUnixSeconds + 60},"revision":3,"username":"\xff"}`;
     const input = `${encodeBase64Url(text(head))}.${encodeBase64Url(claims as ByteString)}` as ByteString;
     const signature = encodeBase64Url(signer.sign?.(input) ?? text(''));
     expect(tokens.info(`${input}.${signature}` as ByteString, 3, 0)).toBe(null);
   });
 
-  it('does not survive any change to it, nor another key', () => {
+  it('is rejected if it was modified or signed with another key', () => {
     for (let i = 0; i < token.length; i++) {
       const letter = token[i] === 'A' ? 'B' : 'A';
       const changed = `${token.slice(0, i)}${letter}${token.slice(i + 1)}` as ByteString;
@@ -213,7 +213,7 @@ describe('JWT', () => {
     expect(new JwtTokens({ signer: toySigner('other'), originUnixSeconds }).info(token, 12, 0)).toBe(null);
   });
 
-  it('needs the private key to be made, and a name that is text', () => {
+  it('can be issued only with the private key and a valid UTF-8 name', () => {
     const verifyOnly = new JwtTokens({ signer: { ...signer, sign: null }, originUnixSeconds });
     expect(errorOf(verifyOnly.assign(grant))).toBe('tokenVerifyOnly');
     expect(verifyOnly.info(token, 12, 0)).toEqual({ username: text('öl'), revision: 12 });
@@ -224,7 +224,7 @@ describe('JWT', () => {
 describe('base64', () => {
   const bytes = fc.uint8Array({ maxLength: 40 });
 
-  it('is the one that others write', () => {
+  it('matches Node’s encoding and round-trips', () => {
     fc.assert(
       fc.property(bytes, (content) => {
         const here = fromBytes(content);
@@ -237,7 +237,7 @@ describe('base64', () => {
     );
   });
 
-  it('reads nothing else', () => {
+  it('rejects non-canonical input', () => {
     for (const each of ['A', 'AB', 'AA=', 'A===', 'AB==', 'AAB=', 'A A=', 'AA-_', 'AAAA=', '====']) {
       expect([each, decodeBase64(text(each))]).toEqual([each, null]);
     }

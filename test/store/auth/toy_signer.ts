@@ -1,7 +1,7 @@
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import type { JwtAlgorithm, JwtSigner } from '../../../core/store/auth/tokens.ts';
 
-/** Signs with a checksum of key and input: enough to tell keys and inputs apart in a test. */
+/** An insecure signer for tests. The signature is a checksum of the key and the input. */
 export function toySigner(key: string, algorithm: JwtAlgorithm = 'HS256'): JwtSigner {
   const sign = (input: ByteString): ByteString => {
     let sum = 7;

@@ -14,7 +14,7 @@ describe('checkpoints', () => {
     expect(lessor.takeCheckpoints(10 * intervalNs)).toEqual([]);
   });
 
-  it('come every five minutes for leases with more than that to run', () => {
+  it('are taken every five minutes for leases with more time than that left', () => {
     const { lessor } = primary({ checkpoints: true });
     lessor.grant(1n, hour, 0);
     lessor.grant(2n, leaseCheckpointIntervalMs / 1000, 0);
@@ -24,11 +24,11 @@ describe('checkpoints', () => {
     lessor.checkpoint([{ ID: 1n, remaining_TTL: hour - 300 }], intervalNs + second);
     expect(lessor.takeCheckpoints(2 * intervalNs)).toEqual([]);
     expect(lessor.takeCheckpoints(2 * intervalNs + second)).toEqual([{ ID: 1n, remaining_TTL: hour - 601 }]);
-    // What a lost entry would have said is said again later.
+    // A lost checkpoint is retried after the next interval.
     expect(lessor.takeCheckpoints(3 * intervalNs + second)).toEqual([{ ID: 1n, remaining_TTL: hour - 901 }]);
   });
 
-  it('are batched by a thousand', () => {
+  it('are batched in groups of 1000', () => {
     const { lessor } = primary({ checkpoints: true });
     for (let id = 1n; id <= 1500n; id++) lessor.grant(id, hour, 0);
     expect(lessor.takeCheckpoints(intervalNs)).toHaveLength(leaseCheckpointBatchMax);
@@ -36,7 +36,7 @@ describe('checkpoints', () => {
     expect(lessor.takeCheckpoints(intervalNs)).toHaveLength(0);
   });
 
-  it('let a lease end in spite of repeated elections', () => {
+  it('let a lease expire despite repeated elections', () => {
     const members = [new LeaseBench({ checkpoints: true }), new LeaseBench({ checkpoints: true })];
     let now = 0;
     for (const { lessor } of members) lessor.grant(1n, hour, now);
@@ -54,12 +54,12 @@ describe('checkpoints', () => {
     expect(expired).toBe(true);
   });
 
-  it('a renewal clears what one left, through the log, before it counts', () => {
+  it('a renewal first clears the last checkpoint through the log', () => {
     const { lessor } = primary({ checkpoints: true });
     lessor.grant(1n, hour, 0);
     lessor.checkpoint([{ ID: 1n, remaining_TTL: 600 }], 0);
-    const asked = lessor.renew(1n, second);
-    expect(asked).toMatchObject({ kind: 'checkpoint', pending: { lease: { id: 1n } } });
+    const started = lessor.renew(1n, second);
+    expect(started).toMatchObject({ kind: 'checkpoint', pending: { lease: { id: 1n } } });
     lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], 2 * second);
     const lease = lessor.lookup(1n);
     if (lease === undefined) throw new Error('no lease');
@@ -72,39 +72,39 @@ describe('checkpoints', () => {
     expect(lessor.timeToLive(1n, 3 * second, false)).toMatchObject({ ttl: hour });
   });
 
-  it('a renewal also clears one that is under way', () => {
+  it('a renewal also clears a checkpoint that is in flight', () => {
     const { lessor } = primary({ checkpoints: true });
     lessor.grant(1n, hour, 0);
-    const [underWay] = lessor.takeCheckpoints(intervalNs);
-    const asked = lessor.renew(1n, intervalNs);
-    if (underWay === undefined || asked.kind !== 'checkpoint') throw new Error(asked.kind);
-    lessor.checkpoint([underWay], intervalNs);
+    const [inFlight] = lessor.takeCheckpoints(intervalNs);
+    const started = lessor.renew(1n, intervalNs);
+    if (inFlight === undefined || started.kind !== 'checkpoint') throw new Error(started.kind);
+    lessor.checkpoint([inFlight], intervalNs);
     lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], intervalNs);
-    expect(lessor.finishRenewal(asked.pending, intervalNs)).toEqual({ kind: 'renewed', ttl: hour });
+    expect(lessor.finishRenewal(started.pending, intervalNs)).toEqual({ kind: 'renewed', ttl: hour });
   });
 
-  it('a renewal asks once more if another one was handed out while it waited', () => {
+  it('a renewal clears again if another checkpoint was issued while it waited', () => {
     const { lessor } = primary({ checkpoints: true });
     lessor.grant(1n, hour, 0);
     lessor.takeCheckpoints(intervalNs);
-    const asked = lessor.renew(1n, intervalNs);
+    const started = lessor.renew(1n, intervalNs);
     lessor.takeCheckpoints(2 * intervalNs);
     lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], 2 * intervalNs);
-    if (asked.kind !== 'checkpoint') throw new Error(asked.kind);
-    const again = lessor.finishRenewal(asked.pending, 2 * intervalNs);
+    if (started.kind !== 'checkpoint') throw new Error(started.kind);
+    const again = lessor.finishRenewal(started.pending, 2 * intervalNs);
     if (again.kind !== 'checkpoint') throw new Error(again.kind);
     expect(lessor.finishRenewal(again.pending, 2 * intervalNs)).toEqual({ kind: 'renewed', ttl: hour });
   });
 
-  it('a renewal that waited for its checkpoint does not revive a lease that went away', () => {
+  it('a renewal that waited for its checkpoint does not revive a revoked lease', () => {
     const bench = primary({ checkpoints: true });
     const renewal = (): Renewal => {
       bench.lessor.grant(1n, hour, 0);
       bench.lessor.checkpoint([{ ID: 1n, remaining_TTL: 600 }], 0);
-      const asked = bench.lessor.renew(1n, 0);
-      if (asked.kind !== 'checkpoint') throw new Error(asked.kind);
+      const started = bench.lessor.renew(1n, 0);
+      if (started.kind !== 'checkpoint') throw new Error(started.kind);
       bench.lessor.revoke(1n, bench.store);
-      return bench.lessor.finishRenewal(asked.pending, 0);
+      return bench.lessor.finishRenewal(started.pending, 0);
     };
     expect(renewal()).toEqual({ kind: 'not-found' });
     bench.lessor.grant(1n, hour, 0);
@@ -121,7 +121,7 @@ describe('checkpoints', () => {
     });
   });
 
-  it('are kept over a restart only if asked for', () => {
+  it('survive a restart only with persistCheckpoints', () => {
     for (const persistCheckpoints of [false, true]) {
       const bench = primary({ checkpoints: true, persistCheckpoints });
       bench.lessor.grant(1n, hour, 0);
@@ -133,8 +133,8 @@ describe('checkpoints', () => {
   });
 });
 
-describe('recovering', () => {
-  it('comes before the store, which attaches the keys; nothing expires before a promotion', () => {
+describe('lessor recovery', () => {
+  it('precedes the store, which attaches the keys, and nothing expires until promotion', () => {
     const bench = primary();
     bench.lessor.grant(1n, 10, 0);
     bench.lessor.grant(2n, 10, 0);
@@ -147,7 +147,7 @@ describe('recovering', () => {
     expect(lessor.takeExpired(1000 * second)).toEqual([]);
   });
 
-  it('replaces everything by what a snapshot holds', () => {
+  it('replaces all leases with those of a snapshot', () => {
     const leader = primary();
     leader.lessor.grant(2n, 10, 0);
     leader.put('b', 2n);

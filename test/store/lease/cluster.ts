@@ -17,11 +17,11 @@ export type Entry =
       readonly kind: 'checkpoint';
       readonly id: LeaseId;
       readonly seconds: number;
-      /** The renewal that waits for it at the leader. */
+      /** The renewal on the leader that waits for this checkpoint. */
       readonly renewal: PendingRenewal | null;
     };
 
-/** A member: what its log made of its lessor and its store. Its clock has an origin of its own. */
+/** A member's lessor and store, built from the log. Each member's clock has a different offset. */
 export class LeaseMember {
   private readonly options: LessorOptions;
   readonly clockOffsetNs: number;
@@ -46,7 +46,7 @@ export class LeaseMember {
     [this.lessor, this.store] = this.opened();
   }
 
-  /** The backend of another member that applied the same takes the place of this one's. */
+  /** Installs another member's backend, as a snapshot would. */
   receive(sender: LeaseMember): void {
     this.backend = sender.backend;
     this.applied = sender.applied;
@@ -69,7 +69,7 @@ export class LeaseMember {
     return true;
   }
 
-  /** What all members that applied the same must have. */
+  /** The state that must be equal on members that applied the same entries. */
   state(): string {
     const leases = this.lessor
       .list()
@@ -79,7 +79,10 @@ export class LeaseMember {
   }
 }
 
-/** A cluster with a perfect log, and the promises it gave to its clients. */
+/**
+ * A cluster with an ideal replicated log. It checks that no lease expires earlier than clients were
+ * guaranteed.
+ */
 export class LeaseCluster {
   readonly members: readonly LeaseMember[];
   private readonly options: LessorOptions;
@@ -88,8 +91,8 @@ export class LeaseCluster {
   private leader: LeaseMember;
   nowNs = 0;
   private lastId = 0n;
-  /** No lease may be expired before this time: what the last acknowledged grant or renewal promised. */
-  private readonly promisedNs = new Map<LeaseId, number>();
+  /** The earliest time at which each lease may expire, from its last acknowledged grant or renewal. */
+  private readonly guaranteedUntilNs = new Map<LeaseId, number>();
   readonly seen = { expired: 0, renewed: 0, renewedLate: 0, refused: 0, checkpoints: 0 };
 
   constructor(options: LessorOptions) {
@@ -114,7 +117,7 @@ export class LeaseCluster {
     this.proposals.push({ kind: 'grant', id: this.lastId, ttl });
   }
 
-  /** A lease by its age, youngest first. */
+  /** The id of the lease granted `back` grants ago. */
   private lease(back: number): LeaseId {
     return this.lastId - BigInt(back);
   }
@@ -133,7 +136,7 @@ export class LeaseCluster {
     const result = lessor.renew(id, this.clock(this.leader));
     if (result.kind === 'renewed') {
       this.seen.renewed++;
-      this.promise(id, result.ttl);
+      this.recordGuarantee(id, result.ttl);
     } else if (result.kind === 'checkpoint') {
       this.proposals.push({ kind: 'checkpoint', id, seconds: 0, renewal: result.pending });
     } else {
@@ -142,8 +145,8 @@ export class LeaseCluster {
     }
   }
 
-  private promise(id: LeaseId, seconds: number): void {
-    this.promisedNs.set(id, this.nowNs + seconds * nsPerSecond);
+  private recordGuarantee(id: LeaseId, seconds: number): void {
+    this.guaranteedUntilNs.set(id, this.nowNs + seconds * nsPerSecond);
   }
 
   // --- the leader
@@ -173,11 +176,11 @@ export class LeaseCluster {
   private applyAtLeader(entry: Entry): void {
     const done = this.leader.apply(entry, this.clock(this.leader));
     if (!done) return;
-    if (entry.kind === 'grant') this.promise(entry.id, Math.max(entry.ttl, this.options.minTtl));
+    if (entry.kind === 'grant') this.recordGuarantee(entry.id, Math.max(entry.ttl, this.options.minTtl));
     if (entry.kind === 'revoke' && entry.takenNs !== null) {
       this.seen.expired++;
       expect(entry.takenNs, `lease ${entry.id} expired early`).toBeGreaterThanOrEqual(
-        this.promisedNs.get(entry.id) ?? 0,
+        this.guaranteedUntilNs.get(entry.id) ?? 0,
       );
     }
     if (entry.kind === 'checkpoint' && entry.renewal !== null) this.finish(entry.renewal);
@@ -190,7 +193,7 @@ export class LeaseCluster {
       this.proposals.push({ kind: 'checkpoint', id, seconds: 0, renewal: result.pending });
     } else if (result.kind === 'renewed') {
       this.seen.renewedLate++;
-      this.promise(id, result.ttl);
+      this.recordGuarantee(id, result.ttl);
     }
   }
 
@@ -200,7 +203,10 @@ export class LeaseCluster {
     for (const entry of this.log.slice(member.applied)) member.apply(entry, this.clock(member));
   }
 
-  /** Part of the old leader's proposals get through before, the rest is lost; nobody leads for a while. */
+  /**
+   * Changes the leader. The old leader's first `committed` proposals commit and the rest are lost. There is
+   * no leader for `downNs`.
+   */
   elect(index: number, committed: number, downNs: number): void {
     this.commit(committed);
     this.proposals = [];
@@ -216,7 +222,7 @@ export class LeaseCluster {
     if (member !== this.leader) member.restart();
   }
 
-  /** A follower gets the state of a member that applied everything. */
+  /** Installs an up-to-date snapshot on a follower. */
   snapshot(index: number): void {
     const member = this.members[index] as LeaseMember;
     if (member === this.leader) return;

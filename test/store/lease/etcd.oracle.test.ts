@@ -6,13 +6,13 @@ import { MvccStore } from '../../../core/store/mvcc/store.ts';
 import { hasEtcd, withEtcd } from '../../etcd_process.ts';
 import { bytes, StorageBench } from '../../storage/backend/support.ts';
 
-interface TimeToLiveAnswer {
+interface TimeToLiveJson {
   readonly TTL: string;
   readonly grantedTTL?: string;
   readonly keys?: readonly string[];
 }
 
-/** Granted seconds and keys by lease id: what both sides must say. */
+/** The granted TTL by lease id. Both sides must report these, and the keys below. */
 const granted = { '5': 100, '77': 9_000_000_000, '-9': 4000 } as const;
 const puts = [
   ['z', '5'],
@@ -61,8 +61,8 @@ describe.runIf(hasEtcd)('a real etcd’s leases', () => {
   });
 });
 
-describe.runIf(hasEtcd)('our leases', () => {
-  it('are a real etcd’s: times, keys, and what a revoke deletes', async () => {
+describe.runIf(hasEtcd)('detcd’s stored leases', () => {
+  it('are loaded by a real etcd with the same TTLs and keys, and can be revoked there', async () => {
     const bench = new StorageBench();
     const backend = bench.backend();
     const lessor = new Lessor({ minTtl: 2 });
@@ -95,12 +95,12 @@ describe.runIf(hasEtcd)('our leases', () => {
       };
       expect(list.leases.map(({ ID }) => ID).toSorted((a, b) => (a < b ? -1 : 1))).toEqual(['-9', '5', '77']);
       for (const id of ids) {
-        const answer = (await etcd.call('lease/timetolive', {
+        const response = (await etcd.call('lease/timetolive', {
           ID: id,
           keys: true,
-        })) as Partial<TimeToLiveAnswer>;
-        expect(answer.grantedTTL).toBe(String(granted[id]));
-        const keys = (answer.keys ?? []).map(atob).toSorted((a, b) => (a < b ? -1 : 1));
+        })) as Partial<TimeToLiveJson>;
+        expect(response.grantedTTL).toBe(String(granted[id]));
+        const keys = (response.keys ?? []).map(atob).toSorted((a, b) => (a < b ? -1 : 1));
         expect(keys).toEqual(keysAfter[id]);
       }
       await etcd.call('lease/revoke', { ID: '5' });

@@ -14,7 +14,7 @@ import { keyRange, noLease } from '../../../core/store/mvcc/revision.ts';
 import { electionNs, key, LeaseBench, primary, second } from './support.ts';
 
 describe('granting', () => {
-  it('raises a short time to the shortest, one and a half elections', () => {
+  it('raises a short TTL to the minimum of 1.5 election timeouts', () => {
     expect(minimumTtl(electionTicks, heartbeatIntervalMs)).toBe(2);
     expect(minimumTtl(50, 100)).toBe(8);
     const { lessor } = primary();
@@ -27,7 +27,7 @@ describe('granting', () => {
     }
   });
 
-  it('refuses a time above the longest, an id in use, and the id 0', () => {
+  it('rejects a TTL above the maximum, an id in use, and id 0', () => {
     const { lessor } = primary();
     expect(lessor.grant(1n, leaseTtlSecondsMax + 1, 0)).toBe('ttl-too-large');
     expect(lessor.grant(1n, leaseTtlSecondsMax, 0)).toMatchObject({ ttl: leaseTtlSecondsMax });
@@ -71,7 +71,7 @@ describe('keys', () => {
     expect([bench.lessor.leaseOf(key('a')), bench.lessor.leaseOf(key('b'))]).toEqual([noLease, 2n]);
   });
 
-  it('a key has one lease, in whichever order the old one is left and the new one joined', () => {
+  it('a key has one lease, regardless of the order of attach and detach', () => {
     const { lessor } = new LeaseBench();
     lessor.grant(1n, 60, 0);
     lessor.grant(2n, 60, 0);
@@ -85,7 +85,7 @@ describe('keys', () => {
 });
 
 describe('revoking', () => {
-  it('deletes the keys sorted, and the lease, in one transaction of the backend', () => {
+  it('deletes the keys in sorted order, and the lease, in one backend transaction', () => {
     const bench = new LeaseBench();
     bench.lessor.grant(1n, 60, 0);
     for (const name of ['z', 'b', 'k']) bench.put(name, 1n);
@@ -111,7 +111,7 @@ describe('revoking', () => {
     expect(bench.lessor.revoke(1n, bench.store)).toBe('not-found');
   });
 
-  it('of a lease without keys makes no revision', () => {
+  it('a lease without keys creates no revision', () => {
     const bench = primary();
     bench.lessor.grant(1n, 60, 0);
     bench.lessor.revoke(1n, bench.store);
@@ -121,7 +121,7 @@ describe('revoking', () => {
 });
 
 describe('expiry', () => {
-  it('exists only on the primary: followers never expire anything', () => {
+  it('happens only on the primary', () => {
     const { lessor } = new LeaseBench();
     lessor.grant(1n, 2, 0);
     expect(lessor.takeExpired(1_000_000 * second)).toEqual([]);
@@ -129,7 +129,7 @@ describe('expiry', () => {
     expect(lessor.renew(1n, 0)).toEqual({ kind: 'not-primary' });
   });
 
-  it('comes when the time is over, not before, earliest first', () => {
+  it('happens exactly when the TTL has passed, earliest first', () => {
     const { lessor } = primary();
     lessor.grant(7n, 5, 1);
     lessor.grant(3n, 4, 0);
@@ -140,7 +140,7 @@ describe('expiry', () => {
     expect(lessor.takeExpired(5 * second + nsPerMs)).toEqual([7n]);
   });
 
-  it('is told again every three seconds until the lease is revoked', () => {
+  it('is reported again every three seconds until the lease is revoked', () => {
     const bench = primary();
     bench.lessor.grant(1n, 4, 0);
     const retryNs = leaseRevokeRetryMs * nsPerMs;
@@ -149,11 +149,11 @@ describe('expiry', () => {
     expect(bench.lessor.takeExpired(4 * second + retryNs)).toEqual([1n]);
     bench.lessor.revoke(1n, bench.store);
     expect(bench.lessor.takeExpired(4 * second + 3 * retryNs)).toEqual([]);
-    // Each list is the caller's own: later ones do not change it (etcd issue 14087).
+    // Later calls do not modify a list that was returned earlier (etcd issue 14087).
     expect(first).toEqual([1n]);
   });
 
-  it('hands out at most 500 leases a check', () => {
+  it('returns at most 500 leases per check', () => {
     const { lessor } = primary();
     for (let id = 1n; id <= 1100n; id++) lessor.grant(id, 2, 0);
     const taken = [2, 2.5, 3].map((at) => lessor.takeExpired(at * second));
@@ -161,7 +161,7 @@ describe('expiry', () => {
     expect(new Set(taken.flat()).size).toBe(1100);
   });
 
-  it('tells the time left in whole seconds, with the keys in byte order', () => {
+  it('reports the remaining TTL in whole seconds, with the keys in byte order', () => {
     const bench = primary();
     bench.lessor.grant(1n, 10, 0);
     for (const name of ['b', 'a', 'c']) bench.put(name, 1n);
@@ -175,7 +175,7 @@ describe('expiry', () => {
     expect(bench.lessor.timeToLive(2n, 0, true)).toEqual({ kind: 'not-found' });
   });
 
-  it('lists the leases by what is left of them, then by id', () => {
+  it('lists leases by remaining time, then by id', () => {
     const { lessor } = primary();
     for (const [id, ttl] of [
       [6n, 9],
@@ -192,7 +192,7 @@ describe('expiry', () => {
 });
 
 describe('renewing', () => {
-  it('starts the time anew', () => {
+  it('resets the TTL', () => {
     const { lessor } = primary();
     lessor.grant(1n, 10, 0);
     expect(lessor.renew(1n, 9 * second)).toEqual({ kind: 'renewed', ttl: 10 });
@@ -200,7 +200,7 @@ describe('renewing', () => {
     expect(lessor.takeExpired(19 * second)).toEqual([1n]);
   });
 
-  it('a missing lease is not found; one that has expired is not saved any more', () => {
+  it('fails for a missing or expired lease', () => {
     const bench = primary();
     bench.lessor.grant(1n, 10, 0);
     expect(bench.lessor.renew(2n, 0)).toEqual({ kind: 'not-found' });
@@ -209,15 +209,15 @@ describe('renewing', () => {
     expect(bench.lessor.renew(1n, 10 * second)).toEqual({ kind: 'not-found' });
   });
 
-  it('a leader that stalled must make sure that it still leads', () => {
+  it('requires a stalled leader to confirm its leadership', () => {
     const tick = heartbeatIntervalMs * nsPerMs;
     expect(leadershipIsFresh(0, 3 * tick - 1, tick)).toBe(true);
     expect(leadershipIsFresh(0, 3 * tick, tick)).toBe(false);
   });
 });
 
-describe('a change of the leader', () => {
-  it('Demote makes the expiry forever, Promote gives the whole time and an election timeout', () => {
+describe('a leader change', () => {
+  it('demote stops expiry, and promote grants the full TTL plus an election timeout', () => {
     const { lessor } = primary();
     lessor.grant(1n, 10, 0);
     lessor.demote();
@@ -229,7 +229,7 @@ describe('a change of the leader', () => {
     expect(lessor.takeExpired(1010 * second + electionNs)).toEqual([1n]);
   });
 
-  it('Promote spreads pile-ups over time, below the revoke rate', () => {
+  it('promote spreads simultaneous expiries to stay below the revoke rate', () => {
     const { lessor } = new LeaseBench();
     const count = 5000;
     for (let id = 1; id <= count; id++) lessor.grant(BigInt(id), id <= 4000 ? 10 : 11, 0);
@@ -240,11 +240,11 @@ describe('a change of the leader', () => {
     const expiries = leases.map(({ expiryMs }) => expiryMs);
     const inARow = expiries.map((at, i) => (expiries[i + leaseRevokesPerSecond] ?? Infinity) - at);
     expect(Math.min(...inARow)).toBeGreaterThanOrEqual(1000);
-    // And not later than needed: about three quarters of the rate.
+    // They are not delayed more than needed: about 75% of the rate.
     expect((expiries.at(-1) ?? 0) - (expiries[0] ?? 0)).toBeLessThan((count / 700) * 1000);
   });
 
-  it('few leases are left where they are', () => {
+  it('promote does not spread a small number of leases', () => {
     const { lessor } = new LeaseBench();
     for (let id = 1; id < leaseRevokesPerSecond; id++) lessor.grant(BigInt(id), 10, 0);
     lessor.promote(0, 0);

@@ -1,7 +1,7 @@
 import type { Disk } from '../../../core/ports.ts';
 import { Backend } from '../../../core/storage/backend/backend.ts';
 
-/** Keeps nothing and completes nothing: what is written stays in the backend's batch. */
+/** A disk that stores nothing and never completes a sync. Writes stay in the backend's batch. */
 const nowhere: Disk = {
   write() {},
   truncate() {},
@@ -15,7 +15,7 @@ const nowhere: Disk = {
   list: () => [],
 };
 
-/** For tests that are about what is above the disk. */
+/** A backend for tests that do not involve the disk. */
 export function memoryBackend(): Backend {
   return Backend.open(nowhere, 'db', { stepToken: 1 });
 }

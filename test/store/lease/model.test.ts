@@ -71,8 +71,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   ),
 );
 
-describe('leases over a changing leader', () => {
-  it('none ends before its time, none lives for ever, and all members agree', () => {
+describe('leases under leader changes', () => {
+  it('never expire early, eventually expire, and are the same on all members', () => {
     const seen = { expired: 0, renewed: 0, renewedLate: 0, refused: 0, checkpoints: 0 };
     const options = fc.record({
       minTtl: fc.constant(2),
@@ -90,7 +90,8 @@ describe('leases over a changing leader', () => {
             one(cluster);
           }
           cluster.agree();
-          // Nobody renews any more: within the longest time, and what finding and revoking takes, all are gone.
+          // Renewals stop. All leases must be gone after the maximum TTL plus the time to detect and revoke
+          // them.
           const endNs =
             cluster.nowNs + ttlMax * nsPerSecond + electionNs + (leaseRevokeRetryMs + 1) * nsPerMs;
           while (cluster.nowNs < endNs + 2 * checkNs) {
@@ -106,7 +107,7 @@ describe('leases over a changing leader', () => {
       ),
       { numRuns: 150 },
     );
-    // Sometimes is checked, too.
+    // Coverage check: each interesting case must have occurred.
     for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);
   });
 });

@@ -37,7 +37,7 @@ export class LeaseBench {
     return [...(this.lessor.lookup(lease)?.keys ?? [])];
   }
 
-  /** The ids of the stored leases with what is stored. */
+  /** The stored leases, each as `id ttl remainingTtl`. */
   stored(): string[] {
     const lines: string[] = [];
     const view = this.backend.read();
@@ -50,7 +50,7 @@ export class LeaseBench {
     return lines;
   }
 
-  /** What a member that starts from this backend has. */
+  /** The lessor of a member that restarts from this backend. */
   restarted(options: Partial<LessorOptions> = {}): Lessor {
     const lessor = new Lessor({ minTtl: 2, ...options });
     lessor.recover(this.backend);

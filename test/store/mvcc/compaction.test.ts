@@ -9,11 +9,11 @@ import { MvccStore } from '../../../core/store/mvcc/store.ts';
 import { StorageBench } from '../../storage/backend/support.ts';
 import { compactAll, everything, newStore, put, remove, StoreBench, text } from './support.ts';
 
-/** Such as `2 3 x5`: what is stored, x for a tombstone. */
+/** The stored revisions, such as `2 3 x5`, where x marks a tombstone. */
 function stored(bench: StoreBench): string {
-  const words: string[] = [];
-  bench.visitRecords(({ revision, tombstone }) => words.push(`${tombstone ? 'x' : ''}${revision.main}`));
-  return words.join(' ');
+  const parts: string[] = [];
+  bench.visitRecords(({ revision, tombstone }) => parts.push(`${tombstone ? 'x' : ''}${revision.main}`));
+  return parts.join(' ');
 }
 
 /** a at 2 and 3, b at 4, a deleted at 5, c at 6, b at 7. */
@@ -25,8 +25,8 @@ function filled(): StoreBench {
   return bench;
 }
 
-describe('which compactions are refused', () => {
-  it('one at or below the last: compacted; one above the newest revision: future', () => {
+describe('invalid compactions', () => {
+  it('fail as compacted at or below the last compaction, and as future above the current revision', () => {
     const { store } = filled();
     expect(store.compact(8)).toBe('future');
     expect(store.compact(4)).toBeNull();
@@ -35,7 +35,7 @@ describe('which compactions are refused', () => {
     expect(store.compactRevision).toBe(7);
   });
 
-  it('0 is accepted once, as a real etcd does, and negative ones never', () => {
+  it('include negative revisions, while 0 is accepted once, as in etcd', () => {
     const { store } = filled();
     expect([-5, -1, 0, 0].map((revision) => store.compact(revision))).toEqual([
       'compacted',
@@ -45,7 +45,7 @@ describe('which compactions are refused', () => {
     ]);
   });
 
-  it('and they change nothing', () => {
+  it('change nothing', () => {
     const bench = filled();
     bench.save();
     bench.store.compact(99);
@@ -56,7 +56,7 @@ describe('which compactions are refused', () => {
 });
 
 describe('reads after a compaction', () => {
-  it('fail only below it, from the moment it is asked for', () => {
+  it('fail only below the compact revision, as soon as it is scheduled', () => {
     const { store } = filled();
     store.compact(5);
     expect([4, 5, 6].map((revision) => checkRevision(store, revision))).toEqual(['compacted', null, null]);
@@ -67,7 +67,7 @@ describe('reads after a compaction', () => {
     expect(store.pairAt(text('b'), 5)).toMatchObject({ mod_revision: 4 });
   });
 
-  it('see versions and creation as if nothing had been removed', () => {
+  it('see unchanged versions and create revisions', () => {
     const { store } = filled();
     store.compact(7);
     compactAll(store);
@@ -86,7 +86,7 @@ describe('what a compaction removes', () => {
     [2, '2 3 4 x5 6 7'],
     [3, '3 4 x5 6 7'],
     [4, '3 4 x5 6 7'],
-    // A tombstone at the compacted revision stays, since a watch from there is legal; an older one goes.
+    // A tombstone at the compact revision is kept, because a watch may start there. An older one is deleted.
     [5, '4 x5 6 7'],
     [6, '4 6 7'],
     [7, '6 7'],
@@ -100,7 +100,7 @@ describe('what a compaction removes', () => {
     expect(stored(bench)).toBe(left);
   });
 
-  it('a tombstone that stayed goes with the next one, and its key leaves the store', () => {
+  it('a kept tombstone and its key are removed by the next compaction', () => {
     const bench = filled();
     bench.store.compact(5);
     compactAll(bench.store);
@@ -121,10 +121,10 @@ describe('what a compaction removes', () => {
   });
 });
 
-describe('how it goes on', () => {
+describe('compaction progress', () => {
   const puts = 3 * compactionBatchLimit;
 
-  it('in steps of 1000 stored revisions, in the order in which compactions were asked for', () => {
+  it('runs in batches of 1000 stored revisions, oldest compaction first', () => {
     const bench = new StoreBench();
     const { store } = bench;
     const txn = store.write();
@@ -147,7 +147,7 @@ describe('how it goes on', () => {
     expect(store.compactStep()).toBe(false);
   });
 
-  it('the request is forced to the disk at once, with the position in the log', () => {
+  it('commits the scheduled compaction immediately, with the consistent index', () => {
     const bench = new StorageBench();
     const index = new ConsistentIndex();
     let backend = bench.backend(index);
@@ -165,7 +165,7 @@ describe('how it goes on', () => {
     expect(MvccStore.open(backend).compactRevision).toBe(2);
   });
 
-  it('a step does not move the position in the log: no entry asked for it', () => {
+  it('a step does not advance the consistent index, because it applies no entry', () => {
     const index = new ConsistentIndex();
     const backend = new StorageBench().backend(index);
     const store = MvccStore.open(backend);
@@ -176,14 +176,14 @@ describe('how it goes on', () => {
     expect(index.position).toEqual({ index: 0, term: 0 });
   });
 
-  it('saves the end together with the last removals', () => {
+  it('saves the finished revision atomically with the last deletions', () => {
     const bench = filled();
     bench.store.compact(7);
     bench.save();
     bench.store.compactStep();
     const seen = { left: stored(bench), finished: bench.store.finishedCompactRevision };
     expect(seen).toEqual({ left: '6 7', finished: 7 });
-    // Both are in the batch that is lost, so both are undone.
+    // Both were in the lost batch, so both are undone.
     bench.crash('drop');
     expect(stored(bench)).toBe('2 3 4 x5 6 7');
     expect([bench.store.finishedCompactRevision, bench.store.compactRevision]).toEqual([-1, 7]);
@@ -203,14 +203,14 @@ describe('how it goes on', () => {
   });
 });
 
-describe('hashes of compactions', () => {
-  it('are what HashKV said just before, the latest ten', () => {
+describe('compaction hashes', () => {
+  it('equal HashKV just before each of the last ten compactions', () => {
     const store = newStore();
     const wanted: unknown[] = [];
     for (let round = 0; round < compactionHashesKept + 3; round++) {
       for (const key of ['a', 'b', 'a', 'c']) put(store, key, `${round}`);
       if (round % 3 === 1) remove(store, 'a');
-      // Every key is gone: what the compaction before left counts then.
+      // With every key deleted, the hash covers what the previous compaction left.
       if (round % 5 === 4) for (const key of ['a', 'b', 'c']) remove(store, key);
       wanted.push(store.hashKv());
       expect(store.compact(store.currentRevision)).toBeNull();
@@ -219,7 +219,7 @@ describe('hashes of compactions', () => {
     expect(store.compactionHashes).toEqual(wanted.slice(-compactionHashesKept));
   });
 
-  it('leave out a tombstone at the compaction before, even if no key is left', () => {
+  it('exclude a tombstone at the previous compact revision, even if no key is left', () => {
     const { store } = filled();
     const hashes: unknown[] = [];
     for (const key of ['b', 'c']) {
@@ -232,7 +232,7 @@ describe('hashes of compactions', () => {
     expect(store.compactionHashes).toEqual(hashes);
   });
 
-  it('are left out after a restart in between, because what was removed is not hashed', () => {
+  it('are not recorded for a compaction that was resumed after a restart', () => {
     const bench = filled();
     bench.store.compact(7);
     bench.store.compactStep(2);

@@ -90,7 +90,7 @@ async function run(etcd: GrpcSession, store: MvccStore, one: Call): Promise<void
   expect(theirs.message).toBe(ours === null ? '' : `etcdserver: mvcc: required revision ${texts[ours]}`);
 }
 
-/** Hash and compact revision, or the error. */
+/** etcd's hash and compact revision, or its error message. */
 async function theirHash(etcd: GrpcSession, revision: number): Promise<[number, number] | string> {
   const {
     status,
@@ -113,7 +113,7 @@ async function theirHash(etcd: GrpcSession, revision: number): Promise<[number, 
 }
 
 it.runIf(hasEtcd)(
-  `HashKV equals a real etcd's over ${calls} random calls with compactions, whether or not ours removed already`,
+  `HashKV equals a real etcd's over ${calls} random calls, at any stage of compaction`,
   async () => {
     await withEtcd({}, async ({ url }) => {
       const etcd = new GrpcSession(url);
@@ -133,7 +133,7 @@ it.runIf(hasEtcd)(
           if (revision < 0 || (revision > 0 && revision < compactRevision)) continue;
           const theirs = await theirHash(etcd, revision);
           if (typeof theirs === 'string') {
-            // 3.4 can't hash at the compacted revision itself; 3.6 can.
+            // etcd 3.4 cannot hash at the compact revision itself; 3.6 can.
             expect([revision > currentRevision, revision === compactRevision]).toContain(true);
             refused++;
             continue;
@@ -150,13 +150,13 @@ it.runIf(hasEtcd)(
   },
 );
 
-/** Keys and versions of everything that can be read now. */
+/** The current keys with their values, mod revisions and versions. */
 function readable(store: MvccStore): unknown {
   return store.range(everything).kvs.map((kv) => [kv.key, kv.value, kv.mod_revision, kv.version]);
 }
 
 it.runIf(hasEtcd)(
-  'a real etcd resumes the compaction that ours left unfinished, and ours opens what it made of it',
+  'a real etcd resumes a compaction that detcd left unfinished, and detcd opens the result',
   async () => {
     const bench = new StoreBench();
     const { store } = bench;
@@ -192,7 +192,7 @@ it.runIf(hasEtcd)(
       64, 62, 62,
     ]);
     expect(readable(again)).toEqual([...(wanted as unknown[]), ['k9', 'theirs', 64, 1]]);
-    // A tombstone at the compacted revision, which 3.4 removes, is all that differs.
+    // The only difference is the tombstone at the compact revision, which etcd 3.4 deletes.
     compactAll(store);
     const mains = (database: Uint8Array): number[] => {
       const found: number[] = [];

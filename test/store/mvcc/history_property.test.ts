@@ -9,7 +9,7 @@ import { digestOf, writeTxn } from './arbitraries.ts';
 import { applyTo, type Change, Model, type ModelChange } from './model.ts';
 import { everything, StoreBench } from './support.ts';
 
-/** Refuses what a lessor would stumble over. */
+/** Fails on attach and detach calls that would confuse a lessor. */
 class Attachments implements LeaseAttachments {
   readonly leaseOf = new Map<ByteString, LeaseId>();
 
@@ -25,7 +25,7 @@ class Attachments implements LeaseAttachments {
 
 type Step =
   | { readonly kind: 'write'; readonly changes: readonly Change[] }
-  /** So many thousandths of the way from the last compaction to now. */
+  /** `part` is the position between the last compaction and the current revision, in thousandths. */
   | { readonly kind: 'compact'; readonly part: number }
   | { readonly kind: 'remove'; readonly revisions: number }
   | { readonly kind: 'commit' | 'reopen' | 'restore' }
@@ -72,9 +72,9 @@ class Run {
   private readonly model = new Model();
   private leases = new Attachments();
   private bench: StoreBench;
-  /** Where the store stood after each write or compaction; a crash goes back to one of them. */
+  /** The store's position after each write or compaction. A crash must roll back to one of them. */
   private positions: { readonly revision: number; readonly compactRevision: number }[];
-  /** The first of them that a crash may go back to. */
+  /** Index of the oldest position that a crash may roll back to. */
   private durable = 0;
   private readonly seen: Seen;
 
@@ -163,12 +163,12 @@ class Run {
     if (this.bench.store.compacting) this.seen.resumed++;
     this.positions = [this.position];
     this.durable = 0;
-    this.model.cutAfter(revision);
+    this.model.truncateAfter(revision);
     this.model.compactRevision = compactRevision;
     this.check();
   }
 
-  /** Everything that can be read is as the model has it. */
+  /** Checks that everything readable matches the model. */
   check(): void {
     const { store } = this.bench;
     const { model } = this;
@@ -180,17 +180,17 @@ class Run {
       for (const kv of model.at(revision)) expect(store.pairAt(kv.key, revision)).toEqual(kv);
     }
     expect(store.digest).toBe(digestNumber(digestOf(model.at(model.revision))));
-    const told: ModelChange[] = [];
+    const visited: ModelChange[] = [];
     store.visitChanges(first, model.revision + 1, ({ revision, tombstone, kv }) => {
-      told.push({ main: revision.main, key: kv.key, kv: tombstone ? null : kv });
+      visited.push({ main: revision.main, key: kv.key, kv: tombstone ? null : kv });
       return true;
     });
-    expect(this.readable(told)).toEqual(this.readable(model.changes));
+    expect(this.readable(visited)).toEqual(this.readable(model.changes));
     const attached = model.at(model.revision).filter(({ lease }) => lease !== 0n);
     expect(new Map(attached.map(({ key, lease }) => [key, lease]))).toEqual(this.leases.leaseOf);
   }
 
-  /** Of a compacted revision that changed a key several times only the last change is kept. */
+  /** If the compact revision changed a key several times, only the last change is kept. */
   private readable(changes: readonly ModelChange[]): ModelChange[] {
     const { compactRevision } = this.model;
     return changes.filter(({ main, key }, at) => {
@@ -199,7 +199,7 @@ class Run {
     });
   }
 
-  /** However the removals were interrupted, in the end the store holds what one that did them at once holds. */
+  /** Checks that interrupted compactions end with the same data as uninterrupted ones. */
   finish(): void {
     const { store } = this.bench;
     while (store.compactStep(5));
@@ -219,8 +219,8 @@ class Run {
   }
 }
 
-describe('mvcc store that is compacted, opened again and crashed at any point', () => {
-  it('holds what the list of all states says, or a prefix of it after a crash', () => {
+describe('an MVCC store under random compactions, reopens and crashes', () => {
+  it('matches the model, or a prefix of it after a crash', () => {
     const seen: Seen = { lost: 0, resumed: 0, restored: 0, refused: 0, removed: 0 };
     fc.assert(
       fc.property(fc.array(step, { maxLength: 70, size: 'max' }), fc.nat(), (steps, seed) => {
@@ -231,7 +231,7 @@ describe('mvcc store that is compacted, opened again and crashed at any point', 
       }),
       { numRuns: runs(50, 2000) },
     );
-    // The property would be empty if these did not happen.
+    // Coverage check: the property would be vacuous without these cases.
     for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(10);
   });
 });

@@ -13,7 +13,10 @@ import {
 
 const at = (main: number, sub = 0): { main: number; sub: number } => ({ main, sub });
 
-/** Such as `2 3 x5`: puts at 2 and 3, a delete at 5; `5.1` is the second change of revision 5. */
+/**
+ * Builds an index from a history such as `2 3 x5`: puts at 2 and 3, a delete at 5. `5.1` is sub revision 1 of
+ * 5.
+ */
 function indexOf(history: string): KeyIndex {
   const index = newKeyIndex();
   for (const change of history.split(' ').filter((word) => word !== '')) {
@@ -25,16 +28,16 @@ function indexOf(history: string): KeyIndex {
 }
 
 function historyOf({ changes }: KeyIndex): string {
-  const words: string[] = [];
+  const parts: string[] = [];
   for (let i = 0; i < changes.length; i += 2) {
     const [main, mark] = [changes[i] as number, changes[i + 1] as number];
-    words.push(`${mark % 2 === 1 ? 'x' : ''}${main}${mark > 1 ? `.${mark >> 1}` : ''}`);
+    parts.push(`${mark % 2 === 1 ? 'x' : ''}${main}${mark > 1 ? `.${mark >> 1}` : ''}`);
   }
-  return words.join(' ');
+  return parts.join(' ');
 }
 
 describe('key index', () => {
-  it('finds the newest revision at or before the one asked for', () => {
+  it('finds the newest revision at or before the requested one', () => {
     const index = indexOf('2 4 5 9 12');
     const found = [1, 2, 3, 4, 5, 8, 9, 11, 12, 99].map((main) => findRevision(index, main)?.main);
     expect(found).toEqual([undefined, 2, 2, 4, 5, 5, 9, 9, 12, 12]);
@@ -48,7 +51,7 @@ describe('key index', () => {
     expect(found).toEqual([2, 2, undefined, undefined, 8]);
   });
 
-  it('starts version and creation anew with each generation', () => {
+  it('resets the version and create revision with each generation', () => {
     expect(indexOf('2 3')).toMatchObject({ created: 2, version: 2 });
     expect(indexOf('2 3 x4')).toMatchObject({ created: 0, version: 0 });
     expect(indexOf('2 3 x4 6.3')).toMatchObject({ created: 6, version: 1 });
@@ -69,7 +72,7 @@ describe('key index', () => {
     for (let i = 1; i <= 50; i++) expect(findRevision(index, 3 * i + (i % 3))).toEqual(at(3 * i, i));
   });
 
-  it('stops on revisions that go back', () => {
+  it('throws if revisions do not ascend', () => {
     const index = indexOf('2 3.4');
     for (const back of [at(2), at(3, 4), at(3, 3)]) {
       expect(() => addPut(index, back)).toThrow(AssertionError);
@@ -119,7 +122,7 @@ describe('compaction of a key index', () => {
     expect(compacted('2 5 x5.1', 5)).toBe('x5.1');
   });
 
-  it('says before it is done what it will keep', () => {
+  it('keeps exactly what `keeps` predicts', () => {
     for (const history of ['2 4 6 8', '2 4 x6 8 9', '2 x3 4 x5 8', '2 x5 5.1 7', '2 5 x5.1', 'x4', '']) {
       for (let revision = 1; revision < 11; revision++) {
         const before = indexOf(history);
@@ -135,7 +138,7 @@ describe('compaction of a key index', () => {
     }
   });
 
-  it('does not forget when the key was created and how often it was put', () => {
+  it('preserves the create revision and version', () => {
     const index = indexOf('2 4 6');
     compactKeyIndex(index, 6);
     addPut(index, at(9));

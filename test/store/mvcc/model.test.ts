@@ -12,8 +12,8 @@ import { digestOf, historyOfWrites, rangeOfKeys } from './arbitraries.ts';
 import { applyTo, type Change, Model } from './model.ts';
 import { newStore } from './support.ts';
 
-describe('mvcc store against the list of all states', () => {
-  it('reads every range at every revision alike', () => {
+describe('the MVCC store compared with a model', () => {
+  it('returns the same result for every range at every revision', () => {
     fc.assert(
       fc.property(
         historyOfWrites,
@@ -56,7 +56,7 @@ describe('mvcc store against the list of all states', () => {
     );
   });
 
-  it('tells two histories apart by it exactly if their live pairs differ', () => {
+  it('gives two histories different digests exactly if their live pairs differ', () => {
     const run = (txns: readonly (readonly Change[])[]): { digest: number; live: string } => {
       const store = newStore();
       for (const changes of txns) applyTo(store, changes);
@@ -75,7 +75,7 @@ describe('mvcc store against the list of all states', () => {
     );
   });
 
-  it('notices every field of a pair', () => {
+  it('hashes every field of a pair', () => {
     const pair: KeyValue = {
       key: 'k' as ByteString,
       create_revision: 3,

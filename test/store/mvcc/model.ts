@@ -17,14 +17,14 @@ export type Change =
     }
   | { readonly kind: 'delete'; readonly range: KeyRange };
 
-/** What a watcher would be told: a null pair is a delete. */
+/** A change as a watcher would see it. A null `kv` is a delete. */
 export interface ModelChange {
   readonly main: number;
   readonly key: ByteString;
   readonly kv: KeyValue | null;
 }
 
-/** The naive store: every revision as a whole, sorted list of pairs. */
+/** A naive reference store that keeps a full sorted list of pairs for every revision. */
 export class Model {
   states: (readonly KeyValue[])[] = [[], []];
   changes: ModelChange[] = [];
@@ -41,24 +41,24 @@ export class Model {
   apply(changes: readonly Change[]): void {
     const main = this.states.length;
     let pairs = this.at(main - 1);
-    const told: ModelChange[] = [];
+    const applied: ModelChange[] = [];
     for (const one of changes) {
       if (one.kind === 'put') {
         pairs = putInto(pairs, one, main);
         const kv = pairs.find(({ key }) => key === one.key) ?? null;
-        told.push({ main, key: one.key, kv });
+        applied.push({ main, key: one.key, kv });
         continue;
       }
-      for (const { key } of pairs) if (rangeCovers(one.range, key)) told.push({ main, key, kv: null });
+      for (const { key } of pairs) if (rangeCovers(one.range, key)) applied.push({ main, key, kv: null });
       pairs = pairs.filter((kv) => !rangeCovers(one.range, kv.key));
     }
-    if (told.length === 0) return;
+    if (applied.length === 0) return;
     this.states.push(pairs);
-    this.changes.push(...told);
+    this.changes.push(...applied);
   }
 
-  /** Forgets everything after a revision, as a crash may. */
-  cutAfter(revision: number): void {
+  /** Drops everything after a revision, as a crash may. */
+  truncateAfter(revision: number): void {
     this.states.length = revision + 1;
     this.changes = this.changes.filter(({ main }) => main <= revision);
   }

@@ -13,7 +13,7 @@ function pair(mod_revision: number, key = 'k'): KeyValue {
 const at = (main: number): { main: number; sub: number } => ({ main, sub: 0 });
 
 describe('pair cache', () => {
-  it('has the newest pair of a key that was given to it, for its revision alone', () => {
+  it('keeps a key’s newest pair and returns it only for that revision', () => {
     const cache = new PairCache(1000);
     const index = newKeyIndex();
     expect(cache.get(index, at(2))).toBeUndefined();
@@ -26,27 +26,27 @@ describe('pair cache', () => {
     expect(cache.get(index, at(3))).toBeUndefined();
   });
 
-  it('drops the keys that came first, as many as are over the bound', () => {
+  it('evicts keys in FIFO order when it is over its limit', () => {
     const cache = new PairCache(1000);
     const indexes = Array.from({ length: 40 }, () => newKeyIndex());
     for (const [position, index] of indexes.entries()) {
       addPut(index, at(2));
       cache.set(index, pair(2));
-      // Again, as after another write: it does not count twice.
+      // A second write to the same key is not counted twice.
       cache.set(index, pair(3));
       const held = indexes.filter(({ cached }) => cached !== null);
       expect(held).toEqual(indexes.slice(Math.max(0, position - 4), position + 1));
     }
   });
 
-  it('keeps nothing that is larger than its bound', () => {
+  it('does not keep a pair that exceeds its limit', () => {
     const cache = new PairCache(100);
     const index = newKeyIndex();
     cache.set(index, pair(2));
     expect(index.cached).toBeNull();
   });
 
-  it('makes no difference to what is read', () => {
+  it('does not affect read results', () => {
     const bench = new StoreBench();
     for (let i = 0; i < 50; i++) put(bench.store, `k${i % 7}`, `value ${i}`, BigInt(i % 3));
     const read = (): unknown[] =>

@@ -7,7 +7,7 @@ import { MvccStore } from '../../../core/store/mvcc/store.ts';
 import { StorageBench } from '../../storage/backend/support.ts';
 import { compactAll, everything, put, remove, StoreBench, text } from './support.ts';
 
-class Told implements LeaseAttachments {
+class AttachmentLog implements LeaseAttachments {
   lines: string[] = [];
 
   attach(lease: bigint, key: ByteString): void {
@@ -22,14 +22,14 @@ class Told implements LeaseAttachments {
 }
 
 describe('opening a store', () => {
-  it('makes the buckets that are missing', () => {
+  it('creates missing buckets', () => {
     const bench = new StorageBench();
     const backend = bench.backend();
     MvccStore.open(backend);
     expect(backend.bucketNames()).toEqual([Buckets.key, Buckets.meta]);
   });
 
-  it('changes nothing where they exist', () => {
+  it('writes nothing if the buckets exist', () => {
     const bench = new StoreBench();
     put(bench.store, 'a');
     bench.reopen();
@@ -37,7 +37,7 @@ describe('opening a store', () => {
     expect(bench.backend.settled).toBe(true);
   });
 
-  it('goes on at the newest revision', () => {
+  it('resumes at the newest revision', () => {
     const bench = new StoreBench();
     const txn = bench.store.write();
     txn.put(text('a'), text('1'));
@@ -50,7 +50,7 @@ describe('opening a store', () => {
     expect(store.range(everything).kvs).toMatchObject([{ key: 'b', version: 2, create_revision: 2 }]);
   });
 
-  it('goes on with the versions of keys whose first puts were compacted', () => {
+  it('continues the versions of keys whose first puts were compacted', () => {
     const bench = new StoreBench();
     for (let i = 0; i < 3; i++) put(bench.store, 'a');
     bench.store.compact(4);
@@ -60,11 +60,11 @@ describe('opening a store', () => {
     expect(store.range(everything).kvs).toMatchObject([{ create_revision: 2, version: 4 }]);
   });
 
-  it('goes on at the compacted revision if every key up to it is gone', () => {
+  it('resumes at the compact revision if all entries up to it are deleted', () => {
     const bench = new StoreBench();
     put(bench.store, 'a');
     remove(bench.store, 'a');
-    // The next compaction removes the tombstone that the first must leave.
+    // The second compaction deletes the tombstone that the first must keep.
     put(bench.store, 'b');
     remove(bench.store, 'b');
     bench.store.compact(3);
@@ -78,7 +78,7 @@ describe('opening a store', () => {
     expect([store.currentRevision, store.compactRevision]).toEqual([5, 5]);
   });
 
-  it('takes a tombstone as the first that is seen of a key', () => {
+  it('accepts a tombstone as a key’s first entry', () => {
     const bench = new StoreBench();
     put(bench.store, 'a');
     remove(bench.store, 'a');
@@ -94,7 +94,7 @@ describe('opening a store', () => {
     expect(store.range(everything).kvs[0]).toMatchObject({ version: 1, create_revision: 5 });
   });
 
-  it('resumes a compaction, and ends with what one without a restart leaves', () => {
+  it('resumes a compaction with the same result as an uninterrupted one', () => {
     const bench = new StoreBench();
     for (const key of ['a', 'b', 'a', 'c', 'a', 'b']) put(bench.store, key);
     bench.store.compact(7);
@@ -110,10 +110,10 @@ describe('opening a store', () => {
   });
 
   it.each([
-    ['a key of another length', 'short', ''],
+    ['a revision key of the wrong length', 'short', ''],
     ['a put of version 0', revisionKey({ main: 2, sub: 0 }), '\x0a\x01k'],
-    ['bytes that are no pair', revisionKey({ main: 2, sub: 0 }), '\x0a\x7f'],
-  ])('refuses %s', (_what, key, value) => {
+    ['a value that is not a KeyValue', revisionKey({ main: 2, sub: 0 }), '\x0a\x7f'],
+  ])('rejects %s', (_what, key, value) => {
     const backend = new StorageBench().backend();
     const tx = backend.lock();
     tx.createBucket(Buckets.key);
@@ -122,7 +122,7 @@ describe('opening a store', () => {
     expect(() => MvccStore.open(backend)).toThrow(MvccError);
   });
 
-  it('refuses a put and a tombstone with one revision', () => {
+  it('rejects a put and a tombstone at the same revision', () => {
     const backend = new StorageBench().backend();
     const tx = backend.lock();
     tx.createBucket(Buckets.key);
@@ -133,7 +133,7 @@ describe('opening a store', () => {
     expect(() => MvccStore.open(backend)).toThrow('mvcc: revision 2.0 is there twice');
   });
 
-  it('refuses a second tombstone and a malformed compaction', () => {
+  it('rejects two consecutive tombstones and a malformed compact revision', () => {
     const backend = new StorageBench().backend();
     const tx = backend.lock();
     tx.createBucket(Buckets.key);
@@ -167,49 +167,49 @@ describe('restoring a snapshot', () => {
 
   it('keeps its listener', () => {
     const bench = new StoreBench();
-    let told = 0;
-    bench.store.onWrite = () => void told++;
+    let calls = 0;
+    bench.store.onWrite = () => void calls++;
     bench.store.restore(new StoreBench('other').backend);
     put(bench.store, 'a');
-    expect(told).toBe(1);
+    expect(calls).toBe(1);
   });
 });
 
 describe('lease attachments', () => {
   it('a put attaches, a put with another lease or without one detaches first, a delete detaches', () => {
-    const told = new Told();
-    const { store } = new StoreBench('leases', told);
+    const log = new AttachmentLog();
+    const { store } = new StoreBench('leases', log);
     put(store, 'a', '', 7n);
-    expect(told.take()).toEqual(['attach a to 7']);
+    expect(log.take()).toEqual(['attach a to 7']);
     put(store, 'a', '', 8n);
-    expect(told.take()).toEqual(['detach a from 7', 'attach a to 8']);
+    expect(log.take()).toEqual(['detach a from 7', 'attach a to 8']);
     put(store, 'a', '', 8n);
-    expect(told.take()).toEqual(['detach a from 8', 'attach a to 8']);
+    expect(log.take()).toEqual(['detach a from 8', 'attach a to 8']);
     put(store, 'a');
-    expect(told.take()).toEqual(['detach a from 8']);
+    expect(log.take()).toEqual(['detach a from 8']);
     put(store, 'a', '', 9n);
     remove(store, 'a');
-    expect(told.take()).toEqual(['attach a to 9', 'detach a from 9']);
+    expect(log.take()).toEqual(['attach a to 9', 'detach a from 9']);
     remove(store, 'a');
     put(store, 'a');
-    expect(told.take()).toEqual([]);
+    expect(log.take()).toEqual([]);
   });
 
-  it('are restored in key order, but not past a later tombstone or a put without a lease', () => {
-    const told = new Told();
-    const bench = new StoreBench('leases', told);
+  it('are restored in key order, only for keys whose current pair has a lease', () => {
+    const log = new AttachmentLog();
+    const bench = new StoreBench('leases', log);
     for (const key of ['d', 'c', 'b', 'a']) put(bench.store, key, '', 7n);
     remove(bench.store, 'b');
     put(bench.store, 'c');
     put(bench.store, 'd', '', 8n);
-    told.take();
+    log.take();
     const store = bench.reopen();
-    expect(told.take()).toEqual(['attach a to 7', 'attach d to 8']);
+    expect(log.take()).toEqual(['attach a to 7', 'attach d to 8']);
     remove(store, 'd');
-    expect(told.take()).toEqual(['detach d from 8']);
+    expect(log.take()).toEqual(['detach d from 8']);
     put(store, 'b');
-    expect(told.take()).toEqual([]);
+    expect(log.take()).toEqual([]);
     store.restore(bench.backend);
-    expect(told.take()).toEqual(['attach a to 7']);
+    expect(log.take()).toEqual(['attach a to 7']);
   });
 });

@@ -9,14 +9,14 @@ const revision = fc.record({
 });
 
 describe('revision keys', () => {
-  it("are BE64(main) '_' BE64(sub), with 't' behind a tombstone", () => {
+  it("are BE64(main) '_' BE64(sub), followed by 't' for a tombstone", () => {
     const hex = (tombstone: boolean): string =>
       Buffer.from(encodeRevision({ main: 0x0102030405, sub: 0x8000_0001 }, tombstone)).toString('hex');
     expect(hex(false)).toBe('00000001020304055f0000000080000001');
     expect(hex(true)).toBe('00000001020304055f000000008000000174');
   });
 
-  it('decode to what was encoded', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(revision, fc.boolean(), (wanted, tombstone) => {
         expect(decodeRevision(encodeRevision(wanted, tombstone))).toEqual({ revision: wanted, tombstone });
@@ -36,7 +36,7 @@ describe('revision keys', () => {
     );
   });
 
-  it('are refused if malformed, with the bytes in the message', () => {
+  it('are rejected if malformed, with the bytes in the message', () => {
     const good = encodeRevision({ main: 1, sub: 2 }, true);
     expect(() => decodeRevision(good.subarray(0, 16))).toThrow(/found 0{15}15f/);
     const wrongMark = good.slice();

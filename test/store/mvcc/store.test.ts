@@ -80,17 +80,17 @@ describe('mvcc store', () => {
     }
   });
 
-  it('says which revisions can be read', () => {
+  it('reports which revisions are readable', () => {
     const view = {
       currentRevision: 9,
       compactRevision: 5,
       range: () => ({ kvs: [], count: 0, revision: 9 }),
     };
-    const answers = [-7, 0, 1, 4, 5, 9, 10].map((revision) => checkRevision(view, revision));
-    expect(answers).toEqual([null, null, 'compacted', 'compacted', null, null, 'future']);
+    const results = [-7, 0, 1, 4, 5, 9, 10].map((revision) => checkRevision(view, revision));
+    expect(results).toEqual([null, null, 'compacted', 'compacted', null, null, 'future']);
   });
 
-  it('stops on misuse: two write transactions, use after end, reads beside an open one', () => {
+  it('throws on misuse: two write transactions, use after end, or reads outside an open transaction', () => {
     const store = newStore();
     const txn = store.write();
     expect(() => store.write()).toThrow(AssertionError);
@@ -103,7 +103,7 @@ describe('mvcc store', () => {
 });
 
 describe('HashKV', () => {
-  it('equals what a real etcd 3.4 said, empty and after a put, a delete and a put', () => {
+  it('equals etcd 3.4’s values for an empty store and after a put, a delete and a put', () => {
     const store = newStore();
     expect(store.hashKv().hash).toBe(1084519789);
     put(store, 'foo', 'bar');

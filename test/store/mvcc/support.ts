@@ -35,20 +35,20 @@ export class StoreBench {
     this.bench.settle();
   }
 
-  /** What the next process finds. */
+  /** Saves, then opens the store as a restarted process would. */
   reopen(): MvccStore {
     this.save();
     return this.openAgain();
   }
 
-  /** Loses what is not durable, in part or as a whole. */
+  /** Crashes, losing some or all unsynced data, and reopens the store. */
   crash(mode: CrashMode): MvccStore {
     this.bench.crash(mode);
     this.bench.host.scheduled.length = 0;
     return this.openAgain();
   }
 
-  /** The same store takes over the backend of a snapshot. */
+  /** Restores the same store object from a snapshot of its backend. */
   restoreOnto(): void {
     const file = this.backend.snapshot();
     this.bench.settle();
@@ -59,7 +59,7 @@ export class StoreBench {
     this.bench.settle();
   }
 
-  /** All that is stored, whether it can be read or not. */
+  /** Visits all stored revisions, including unreadable ones. */
   visitRecords(visitor: (record: StoredRevision) => void): void {
     const view = this.backend.read();
     view.visit(Buckets.key, '' as ByteString, undefined, (key) => {
@@ -92,7 +92,7 @@ export function remove(store: MvccStore, key: string): number {
   return txn.end();
 }
 
-/** Does all the removals. */
+/** Runs all compaction steps. */
 export function compactAll(store: MvccStore): void {
   while (store.compactStep());
 }

@@ -26,7 +26,7 @@ describe('tree index', () => {
     expect(visited(index, '\0', '\0', 3)).toBe('a3 d2');
   });
 
-  it('takes the low end in and leaves the high end out', () => {
+  it('includes the low bound and excludes the high bound', () => {
     expect(visited(index, 'a', 'd', 8)).toBe('a3 b5 c4');
     expect(visited(index, 'b', '\0', 8)).toBe('b5 c4 d2');
     expect(visited(index, 'd', 'a', 8)).toBe('');
@@ -34,7 +34,7 @@ describe('tree index', () => {
     expect(visited(new TreeIndex(), 'a', '\0', 8)).toBe('');
   });
 
-  it('forgets keys of which a compaction leaves nothing', () => {
+  it('removes keys that have no revisions left after a compaction', () => {
     const small = new TreeIndex();
     for (const key of ['a', 'b', 'c']) addPut(small.insert(fromText(key)), { main: 2, sub: 0 });
     for (const [key, main] of [
@@ -51,14 +51,14 @@ describe('tree index', () => {
     expect(small.hasKeysAt(1)).toBe(false);
   });
 
-  it('stops when the visitor says so', () => {
+  it('stops when the visitor returns false', () => {
     expect(visited(index, '\0', '\0', 8, 2)).toBe('a3 b5');
     expect(visited(index, '\0', 'd', 8, 1)).toBe('a3');
   });
 });
 
 describe('key ranges', () => {
-  it('cover a point, a span without its end, or everything from a key on', () => {
+  it('cover one key, a half-open interval, or all keys from a start', () => {
     const covered = (key: string, end?: string): string =>
       ['a', 'b', 'c', '\xff']
         .filter((one) =>

@@ -18,7 +18,7 @@ describe('a write transaction and the backend', () => {
     backend.unlock();
   });
 
-  it('saves what others put into its batch together with its changes', () => {
+  it('saves other writes to its batch atomically with its changes', () => {
     const bench = new StoreBench();
     const tx = bench.backend.lock();
     tx.createBucket(Buckets.lease);
@@ -41,7 +41,7 @@ describe('a write transaction and the backend', () => {
     expect([bench.store.range(everything).count, leaseThere()]).toEqual([1, true]);
   });
 
-  it('stores what another store has put at that revision only if it puts the very same', () => {
+  it('reuses another store’s encoded put only if the pair is identical', () => {
     const puts = [
       { key: text('a'), value: text('1'), lease: 0n },
       { key: text('a'), value: text('2'), lease: 0n },
@@ -57,7 +57,7 @@ describe('a write transaction and the backend', () => {
     }
   });
 
-  it('without changes leaves the revision, yet its entry counts as applied', () => {
+  it('without changes keeps the revision but advances the consistent index', () => {
     const index = new ConsistentIndex();
     const store = MvccStore.open(new StorageBench().backend(index));
     index.stage({ index: 5, term: 1 });
@@ -66,7 +66,7 @@ describe('a write transaction and the backend', () => {
     expect(index.position.index).toBe(5);
   });
 
-  it('reads through itself what it wrote, and older revisions too', () => {
+  it('reads its own writes, and older revisions', () => {
     const bench = new StoreBench();
     put(bench.store, 'a', 'old');
     const store = bench.reopen();
@@ -79,13 +79,13 @@ describe('a write transaction and the backend', () => {
   });
 });
 
-describe('the listener of writes', () => {
-  it('is called once for each transaction that changed something, when the store stands at its revision', () => {
+describe('the write listener', () => {
+  it('is called once per transaction that changed something, with the store at the new revision', () => {
     const { store, backend } = new StoreBench();
-    const told: string[] = [];
+    const calls: string[] = [];
     store.onWrite = (revision, changes) => {
       const pairs = store.range(everything).kvs.map(({ key, value }) => `${key}=${value}`);
-      told.push(`${revision} ${store.currentRevision}: ${changes.length} changes, ${pairs.join(' ')}`);
+      calls.push(`${revision} ${store.currentRevision}: ${changes.length} changes, ${pairs.join(' ')}`);
       expect(backend.openReaders).toBe(0);
     };
     put(store, 'a', '1');
@@ -94,14 +94,14 @@ describe('the listener of writes', () => {
     const txn = store.write();
     txn.put(text('b'), text('2'));
     txn.deleteRange(keyRange(text('a')));
-    expect(told).toHaveLength(1);
+    expect(calls).toHaveLength(1);
     txn.end();
-    expect(told).toEqual(['2 2: 1 changes, a=1', '3 3: 2 changes, b=2']);
+    expect(calls).toEqual(['2 2: 1 changes, a=1', '3 3: 2 changes, b=2']);
   });
 });
 
-describe('what a watcher needs to catch up', () => {
-  it('visits changes in revision order between two revisions, and stops when told', () => {
+describe('history reads for watchers', () => {
+  it('visits the changes between two revisions in order, until the visitor returns false', () => {
     const store = newStore();
     put(store, 'b', '1');
     const txn = store.write();

@@ -35,14 +35,14 @@ import { keysNamespace, V2Store } from '../../../core/store/v2/store.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { latest, type Operation, operation, requestOf, urlOf, watching } from './operations.ts';
 import { bytes, noonNs, refusal, takenEvents, text } from './support.ts';
-import { type Answer, askV2, streamV2 } from './v2_api.ts';
+import { type V2HttpResponse, requestV2Api, streamV2 } from './v2_api.ts';
 
 /** Entries between two snapshots. */
 const snapshotCount = 250;
 const permanent = { dir: false, expireNs: null, refresh: false } as const;
 
-/** The first three changes of a new member alone. */
-function bornStore(member: bigint, peerUrl: string, clientUrl: string): V2Store {
+/** The store of a new single-member cluster, after its first three changes. */
+function initialStore(member: bigint, peerUrl: string, clientUrl: string): V2Store {
   const store = new V2Store();
   const raftAttributes = raftAttributesJson({ peerUrls: [peerUrl], isLearner: false });
   store.create(raftAttributesKey(member), { ...permanent, value: raftAttributes, unique: false }, noonNs);
@@ -52,7 +52,7 @@ function bornStore(member: bigint, peerUrl: string, clientUrl: string): V2Store 
   return store;
 }
 
-/** Seconds left depend on the moment, and reads also count for etcd's own needs. */
+/** Masks TTLs, which depend on the time, and read counters, which include etcd's internal reads. */
 function withoutClock(json: string): string {
   return json.replaceAll(/"ttl":-?\d+/g, '"ttl":T').replaceAll(/"gets(Success|Fail)":\d+/g, '"gets":N');
 }
@@ -64,11 +64,11 @@ function withIndex(sampled: Operation, store: V2Store): Operation {
   return { ...sampled, fields: { ...sampled.fields, prevIndex: `${index === 0 ? 7 : index}` } };
 }
 
-function shown(event: V2Event): string {
+function formatEvent(event: V2Event): string {
   return `${text(eventJson(withoutPrefix(event, keysNamespace)))}\n`;
 }
 
-/** The event that a watch finds at once; null if it would wait. */
+/** The event that a watch gets immediately, or null if it would wait. */
 function waitAt(
   store: V2Store,
   { path, recursive, waitIndex }: { path: string; recursive: boolean; waitIndex: number },
@@ -77,19 +77,19 @@ function waitAt(
   const watcher = store.watch(key, { recursive, stream: false, sinceIndex: waitIndex });
   const event = watcher.take();
   watcher.remove();
-  return event === null ? null : shown(event);
+  return event === null ? null : formatEvent(event);
 }
 
-function answerOf(store: V2Store, asked: Operation, theirs: Answer): Answer {
+function ourResponse(store: V2Store, input: Operation, theirs: V2HttpResponse): V2HttpResponse {
   const expiration = /"node":\{[^{}]*"expiration":"([^"]+)"/.exec(theirs.body)?.[1];
   const expireNs = expiration === undefined ? noonNs : (parseTime(expiration) ?? 0n);
-  const request = requestOf(asked, expireNs);
-  const local = asked.method === 'GET' && (request.method as string) === 'GET';
+  const request = requestOf(input, expireNs);
+  const local = input.method === 'GET' && (request.method as string) === 'GET';
   const nowNs = BigInt(Date.now()) * 1_000_000n;
   const done = local ? readV2(store, request, nowNs) : applyV2(store, request, nowNs);
   if (done.kind === 'event') {
     const status = isCreated(done.event) ? 201 : 200;
-    return { status, body: shown(done.event) };
+    return { status, body: formatEvent(done.event) };
   }
   if (done.kind !== 'error') throw new Error(done.kind);
   const { code, reason, index, httpStatus } = done.error;
@@ -97,30 +97,30 @@ function answerOf(store: V2Store, asked: Operation, theirs: Answer): Answer {
   return { status: httpStatus, body: `${text(errorJson(new V2Error(code, trimmed, index)))}\n` };
 }
 
-describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
+describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
   let etcd: EtcdProcess;
-  const store = bornStore(1n, 'http://peer', 'http://client');
+  const store = initialStore(1n, 'http://peer', 'http://client');
   beforeAll(async () => {
     etcd = await EtcdProcess.start({ args: ['--enable-v2=true', `--snapshot-count=${snapshotCount}`] });
     return () => etcd.end();
   });
 
-  it('answers random operations as etcd does, and counts them alike', async () => {
+  it('returns the same responses and counters for random operations', async () => {
     const codes = new Map<string, number>();
     for (const sampled of fc.sample(operation, { numRuns: 700 })) {
-      const asked = withIndex(sampled, store);
-      const { path, form } = urlOf(asked);
-      const theirs = await askV2(etcd, asked.method, path, form);
-      const ours = answerOf(store, asked, theirs);
-      const answered = { status: ours.status, body: withoutClock(ours.body), asked };
-      expect(answered).toEqual({ status: theirs.status, body: withoutClock(theirs.body), asked });
+      const input = withIndex(sampled, store);
+      const { path, form } = urlOf(input);
+      const theirs = await requestV2Api(etcd, input.method, path, form);
+      const ours = ourResponse(store, input, theirs);
+      const actual = { status: ours.status, body: withoutClock(ours.body), input };
+      expect(actual).toEqual({ status: theirs.status, body: withoutClock(theirs.body), input });
       const code =
         /"errorCode":(\d+)/.exec(theirs.body)?.[1] ?? `${/"action":"(\w+)"/.exec(theirs.body)?.[1]}`;
       codes.set(code, (codes.get(code) ?? 0) + 1);
     }
-    const stats = await askV2(etcd, 'GET', '/v2/stats/store');
+    const stats = await requestV2Api(etcd, 'GET', '/v2/stats/store');
     expect(withoutClock(text(store.statsJson()))).toBe(withoutClock(stats.body));
-    // Every kind of answer was among them.
+    // Every kind of response occurred.
     const seen = [...codes.keys()].toSorted((a, b) => (a < b ? -1 : 1));
     const errors = '100 101 102 104 105 107 108';
     const actions = 'compareAndDelete compareAndSwap create delete get set update';
@@ -129,19 +129,19 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
 
   it('finds the same events in the history', async () => {
     let found = 0;
-    for (const asked of fc.sample(watching, { numRuns: 150 })) {
-      const { path, recursive, waitIndex } = asked;
-      const ours = waitAt(store, asked);
+    for (const input of fc.sample(watching, { numRuns: 150 })) {
+      const { path, recursive, waitIndex } = input;
+      const ours = waitAt(store, input);
       if (ours === null) continue;
       const query = `wait=true&recursive=${recursive}&waitIndex=${waitIndex}`;
-      const theirs = await askV2(etcd, 'GET', `/v2/keys${encodeURI(path)}?${query}`);
-      expect({ asked, body: withoutClock(ours) }).toEqual({ asked, body: withoutClock(theirs.body) });
+      const theirs = await requestV2Api(etcd, 'GET', `/v2/keys${encodeURI(path)}?${query}`);
+      expect({ input, body: withoutClock(ours) }).toEqual({ input, body: withoutClock(theirs.body) });
       found++;
     }
     expect(found).toBeGreaterThan(50);
   });
 
-  it('tells watchers of the same changes', async () => {
+  it('sends watchers the same events', async () => {
     const stops = new AbortController();
     const views = ['/', '/a', '/a/b', '/_h', '/b'].flatMap((path) =>
       [true, false].map((recursive) => ({ path, recursive })),
@@ -158,10 +158,10 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
       }),
     );
     for (const sampled of fc.sample(operation, { numRuns: 300 })) {
-      const asked = withIndex(sampled, store);
-      const { path, form } = urlOf(asked);
-      answerOf(store, asked, await askV2(etcd, asked.method, path, form));
-      for (const { watcher, ours } of pairs) ours.push(...takenEvents(watcher).map(shown));
+      const input = withIndex(sampled, store);
+      const { path, form } = urlOf(input);
+      ourResponse(store, input, await requestV2Api(etcd, input.method, path, form));
+      for (const { watcher, ours } of pairs) ours.push(...takenEvents(watcher).map(formatEvent));
     }
     for (const { path, recursive, lines, watcher, ours } of pairs) {
       watcher.remove();
@@ -177,24 +177,24 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
     expect(store.watcherCount).toBe(0);
   });
 
-  it('is what its log and its snapshots say, byte for byte', async () => {
-    const put = (key: string, form: string) => askV2(etcd, 'PUT', `/v2/keys/${key}`, form);
+  it('replays etcd’s log into the same bytes as etcd’s snapshots', async () => {
+    const put = (key: string, form: string) => requestV2Api(etcd, 'PUT', `/v2/keys/${key}`, form);
     await put('gone/file', 'value=1&ttl=1');
     await put('gone/directory', 'dir=true&ttl=1');
     await put('gone/directory/below', 'value=2&ttl=500');
-    // Enough to go round in the history.
+    // Enough events to wrap the history's ring buffer.
     for (let i = 0; i < 800; i += 50) {
       await Promise.all(Array.from({ length: 50 }, (_, at) => put(`many/${i + at}`, `value=${i}`)));
     }
     for (let i = 0; i < 40; i++) {
-      const { body } = await askV2(etcd, 'GET', '/v2/keys/gone');
+      const { body } = await requestV2Api(etcd, 'GET', '/v2/keys/gone');
       if (!body.includes('nodes')) break;
       await new Promise((resolve) => {
         setTimeout(resolve, 100);
       });
     }
     for (let i = 0; i <= snapshotCount; i++) await put('last', `value=${i}&ttl=300`);
-    const tooOld = await askV2(etcd, 'GET', '/v2/keys/a?wait=true&waitIndex=5');
+    const tooOld = await requestV2Api(etcd, 'GET', '/v2/keys/a?wait=true&waitIndex=5');
     await etcd.stop();
 
     const snaps = etcd.files('member/snap', '.snap');
@@ -224,7 +224,7 @@ function withoutTtl(json: string): string {
   return withoutClock(json).replaceAll('"ttl":T,', '');
 }
 
-/** The log of a member alone, applied as far as is asked. */
+/** A single member's log, applied up to a requested index. */
 class LogOfEtcd {
   private readonly entries: Entry[] = [];
   private readonly store = new V2Store();

@@ -1,12 +1,12 @@
-/** Random requests to the v2 API, as a form for a real etcd and as a request for our store. */
+/** Random v2 requests, as HTTP forms for a real etcd and as requests for detcd's store. */
 import * as fc from 'fast-check';
 import type { V2Request } from '../../../core/store/v2/request.ts';
-import { ask, bytes } from './support.ts';
+import { buildRequest, bytes } from './support.ts';
 
 export interface Operation {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
-  /** Form fields of a write, query of a read. */
+  /** The form fields of a write, or the query parameters of a read. */
   readonly fields: Readonly<Record<string, string>>;
 }
 
@@ -23,7 +23,7 @@ const path = fc
   )
   .map((parts) => `/${parts.join('/')}`);
 const value = fc.constantFrom('', '1', '1', '2', '<&>"\\\u2028\n\u0001é');
-/** Stands for the index at which the node was changed last. */
+/** Placeholder for the node's last modified index. */
 export const latest = 'latest';
 const prevIndex = fc.constantFrom(latest, latest, '7');
 const comparison = fc.record({ prevIndex, prevValue: fc.constantFrom('1', '1', '2') }, { requiredKeys: [] });
@@ -49,7 +49,7 @@ const removal = fc.oneof(
   comparison,
 );
 
-/** Where to wait for events; `waitIndex` counts from the first index on. */
+/** A random watch. `waitIndex` is an absolute index. */
 export const watching = fc.record({
   path,
   recursive: fc.boolean(),
@@ -76,7 +76,7 @@ function withoutGaps(fields: Readonly<Record<string, string | undefined>>): Reco
   return whole;
 }
 
-/** Where a real etcd takes the operation. */
+/** The URL path and form body of the operation for a real etcd. */
 export function urlOf({ method, path: key, fields }: Operation): { path: string; form: string | null } {
   const encoded = `/v2/keys${key.split('/').map(encodeURIComponent).join('/')}`;
   const form = new URLSearchParams(fields).toString();
@@ -85,7 +85,10 @@ export function urlOf({ method, path: key, fields }: Operation): { path: string;
   return { path: `${encoded}?${query}`, form: null };
 }
 
-/** What etcd makes of it. `expireNs` stands for the time that it takes from its clock and the TTL. */
+/**
+ * The request that etcd would build. `expireNs` replaces the expiry that etcd computes from its clock and the
+ * TTL.
+ */
 export function requestOf({ method, path: key, fields }: Operation, expireNs: bigint): V2Request {
   const rest: Partial<V2Request> = {
     dir: fields['dir'] === 'true' || (method === 'DELETE' && fields['recursive'] === 'true'),
@@ -97,5 +100,5 @@ export function requestOf({ method, path: key, fields }: Operation, expireNs: bi
     refresh: fields['refresh'] === undefined ? null : true,
   };
   const logged = method === 'GET' && fields['quorum'] === 'true' ? 'QGET' : method;
-  return ask({ method: logged, path: key, value: fields['value'] ?? '', rest });
+  return buildRequest({ method: logged, path: key, value: fields['value'] ?? '', rest });
 }

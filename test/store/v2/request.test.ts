@@ -61,7 +61,7 @@ describe('v2 requests in the log', () => {
     expect(decodeV2Request(flags)).toEqual({ ...put, prevExist: false, refresh: true });
   });
 
-  it('come back from their bytes whatever they hold', () => {
+  it('round-trip with any field values', () => {
     fc.assert(
       fc.property(request, (one) => {
         const data = encodeV2Request(one);
@@ -71,7 +71,7 @@ describe('v2 requests in the log', () => {
     );
   });
 
-  it('are not mistaken for other requests, nor those for them', () => {
+  it('are distinguished from other kinds of entries', () => {
     const put = new ProtobufWriter();
     // InternalRaftRequest {header {ID: 5}, put {key, value}}
     put.message(4, null, (writer) => {
@@ -92,20 +92,21 @@ describe('v2 requests in the log', () => {
     expect(() => decodeV2Request(Uint8Array.of(0x12, 9, 80))).toThrow(ProtobufError);
   });
 
-  it('no name of a method reads as the Request that InternalRaftRequest has in its place', () => {
-    // What etcd would have to be able to read there: every field in its wire type, nothing cut short.
+  it('no method name parses as the nested Request of an InternalRaftRequest', () => {
+    // To parse there, every field would need the right wire type and no truncation.
     const varints = new Set([1, 5, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17]);
     for (const method of ['PUT', 'POST', 'DELETE', 'QGET', 'SYNC']) {
       const first = method.charCodeAt(0);
       const [field, type] = [first >> 3, first & 7];
       expect(varints.has(field)).toBe(true);
-      // P, D and Q, S: only P (field 10 as a varint) is a start, and behind its value comes the end of a group.
+      // Of P, D, Q and S, only P is a valid tag (field 10, varint). The byte after its value has an invalid
+      // wire type.
       if (type === 0) expect(method.charCodeAt(2) & 7).toBeGreaterThan(2);
       else expect(type).not.toBe(0);
     }
   });
 
-  it('of the membership are recognised', () => {
+  it('that change the membership are recognized', () => {
     const put = (path: string, rest: Partial<V2Request> = {}) =>
       membershipWriteOf(makeV2Request({ method: bytes('PUT'), path: bytes(path), val: bytes('v'), ...rest }));
     const member = 0xfedcba9876543210n;

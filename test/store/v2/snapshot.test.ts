@@ -5,7 +5,7 @@ import { V2Store } from '../../../core/store/v2/store.ts';
 import { Bench, bytes } from './support.ts';
 
 const nothing = 'null,'.repeat(999);
-const born =
+const emptyStoreJson =
   '{"Root":{"Path":"/","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{' +
   '"0":{"Path":"/0","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{}},' +
   '"1":{"Path":"/1","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{}}}},' +
@@ -21,7 +21,7 @@ function recovered(json: string): Bench {
   return bench;
 }
 
-function complaint(json: string): string {
+function recoveryError(json: string): string {
   try {
     recovered(json);
   } catch (error) {
@@ -33,11 +33,11 @@ function complaint(json: string): string {
 
 describe('the v2 store in a snapshot', () => {
   it('a new store is written field by field as etcd does', () => {
-    expect(new Bench().saved()).toBe(born);
-    expect(recovered(born).saved()).toBe(born);
+    expect(new Bench().saved()).toBe(emptyStoreJson);
+    expect(recovered(emptyStoreJson).saved()).toBe(emptyStoreJson);
   });
 
-  it('all that is in it comes back: values of any bytes, expiries, history, counters', () => {
+  it('round-trips arbitrary values, expiries, the history and the counters', () => {
     const bench = new Bench();
     bench.put('/ü<&>/"\\', '\u2028\u2029\t\r\n\u0000\u007f\u{1f600}', bench.ttl(77n));
     bench.put('/__proto__/10', '', { dir: true });
@@ -55,7 +55,7 @@ describe('the v2 store in a snapshot', () => {
     expect(again.get('/ü<&>')).not.toContain('ttl');
   });
 
-  it('a byte that is not UTF-8 is U+FFFD, as it will be with etcd, and so it is before', () => {
+  it('invalid UTF-8 becomes U+FFFD, both before and after a snapshot', () => {
     const bench = new Bench();
     bench.put('/a', '', {
       val: 'a\xff\xc0\xaf\xe2\x82|\xed\xa0\x80|\xf4\x90\x80\x80|\xc3\xbc' as ByteString,
@@ -67,7 +67,7 @@ describe('the v2 store in a snapshot', () => {
       expect(each.get('/a')).toContain(`"value":"a${'\ufffd'.repeat(5)}|`);
   });
 
-  it('a history that went round keeps its places', () => {
+  it('a wrapped history keeps its ring buffer positions', () => {
     const bench = new Bench();
     for (let i = 0; i < 1005; i++) bench.put('/a', `${i}`);
     expect(bench.saved()).toContain('"Size":1000,"Front":5,"Back":5,"Capacity":1000},"StartIndex":6');
@@ -77,7 +77,7 @@ describe('the v2 store in a snapshot', () => {
     expect(again.saved()).toBe(bench.saved());
   });
 
-  it('what was to expire before a recovery is forgotten, what came with it expires', () => {
+  it('recovery replaces the pending expiries with the snapshot’s', () => {
     const [bench, other] = [new Bench(), new Bench()];
     bench.put('/mine', '', bench.ttl(5n));
     other.put('/theirs', '', other.ttl(5n));
@@ -87,15 +87,15 @@ describe('the v2 store in a snapshot', () => {
     expect(bench.get('/theirs')).toContain('"errorCode":100');
   });
 
-  it('a root alone will do; what is left out is as in a new store', () => {
+  it('only the root is required, and missing fields get a new store’s values', () => {
     const minimal = recovered('{"Root":{"Path":"/","Children":{"0":{"Children":{"v":{"Value":"3"}}}}}}');
     expect(minimal.store.get(bytes('/0/v'), false, 0n).node.value).toBe('3');
     expect(minimal.put('/a', 'x')).toContain('"modifiedIndex":1');
     expect(minimal.saved()).toContain('"CurrentVersion":2');
   });
 
-  it('a time of another zone is the same time', () => {
-    const there = born.replace(
+  it('timestamps with a UTC offset are converted', () => {
+    const there = emptyStoreJson.replace(
       '"0001-01-01T00:00:00Z","Value":"","Children":{}',
       '"2026-11-21T14:00:07.5+02:00"',
     );
@@ -103,13 +103,13 @@ describe('the v2 store in a snapshot', () => {
   });
 
   it.each([
-    ['', 'the whole: expected JSON, found no bytes'],
-    ['{"Root"', 'the whole: expected JSON, found 7 bytes that are none'],
-    ['[]', 'the whole: expected an object, found []'],
+    ['', 'top level: expected JSON, found no bytes'],
+    ['{"Root"', 'top level: expected JSON, found 7 bytes of invalid JSON'],
+    ['[]', 'top level: expected an object, found []'],
     ['{}', 'Root: expected an object, found nothing'],
     ['{"Root":{"Path":"/"}}', 'Root.Children: expected the children of the root, found nothing'],
     ['{"Root":{"Children":{"1":{"Path":"/2"}}}}', 'Root.Children.1.Path: expected "/1", found "/2"'],
-    ['{"Root":{"Children":{"1":{"Value":7}}}}', 'Root.Children.1.Value: expected a text, found 7'],
+    ['{"Root":{"Children":{"1":{"Value":7}}}}', 'Root.Children.1.Value: expected a string, found 7'],
     [
       '{"Root":{"Children":{"1":{"ExpireTime":"now"}}}}',
       'Root.Children.1.ExpireTime: expected a time as in RFC 3339, found "now"',
@@ -118,17 +118,17 @@ describe('the v2 store in a snapshot', () => {
       '{"Root":{"Children":{}},"CurrentIndex":-1}',
       'CurrentIndex: expected an integer from 0 to 2^53 - 1, found -1',
     ],
-    [born.replace('"Capacity":1000', '"Capacity":5'), 'Capacity: expected 1000 events, found 5'],
-    [born.replace('"Front":0', '"Front":1000'), 'Front: expected less than 1000, found 1000'],
-    [born.replace('"Size":0', '"Size":1001'), 'Size: expected at most 1000, found 1001'],
-    [born.replace('"Back":0', '"Back":1'), 'Back: expected 0, found 1'],
-    [born.replace('"Size":0', '"Size":1').replace('"Back":0', '"Back":1'), 'Events[0]: expected an event'],
-    [born.replace('[null', '[{"action":"x"}'), 'Events[0].action: expected an action, found "x"'],
-  ])('what is no snapshot is refused: %#', (json, words) => {
-    expect(complaint(json)).toContain(words);
+    [emptyStoreJson.replace('"Capacity":1000', '"Capacity":5'), 'Capacity: expected 1000 events, found 5'],
+    [emptyStoreJson.replace('"Front":0', '"Front":1000'), 'Front: expected less than 1000, found 1000'],
+    [emptyStoreJson.replace('"Size":0', '"Size":1001'), 'Size: expected at most 1000, found 1001'],
+    [emptyStoreJson.replace('"Back":0', '"Back":1'), 'Back: expected 0, found 1'],
+    [emptyStoreJson.replace('"Size":0', '"Size":1').replace('"Back":0', '"Back":1'), 'Events[0]: expected an event'],
+    [emptyStoreJson.replace('[null', '[{"action":"x"}'), 'Events[0].action: expected an action, found "x"'],
+  ])('rejects an invalid snapshot: %#', (json, expected) => {
+    expect(recoveryError(json)).toContain(expected);
   });
 
-  it('after a refusal the store is as before', () => {
+  it('a rejected snapshot leaves the store unchanged', () => {
     const bench = new Bench();
     bench.put('/a', 'x');
     const before = bench.saved();
@@ -137,7 +137,7 @@ describe('the v2 store in a snapshot', () => {
     expect(bench.saved()).toBe(before);
   });
 
-  it('a clone stays as it is while the store goes on, and goes on alone', () => {
+  it('a clone and its original change independently', () => {
     const bench = new Bench();
     bench.put('/d/a', '1', bench.ttl(5n));
     bench.put('/d/b', '2');

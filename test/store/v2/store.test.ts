@@ -36,7 +36,7 @@ describe('operations of the v2 store', () => {
     expect(bench.store.currentIndex).toBe(3);
   });
 
-  it('take directories in directories, however deep, and so do snapshots', () => {
+  it('support arbitrarily deep directories, also in snapshots', () => {
     const bench = new Bench();
     const path = '/a'.repeat(2500);
     const event = bench.put(path, 'x');
@@ -62,7 +62,7 @@ describe('operations of the v2 store', () => {
     expect(bench.apply('DELETE', '/a')).toBe(error);
   });
 
-  it('101 tells what differs: value, index, or both in this order', () => {
+  it('101 reports a mismatched value, index, or both in that order', () => {
     const bench = new Bench();
     bench.put('/a', 'x');
     const failed = (cause: string) =>
@@ -76,7 +76,7 @@ describe('operations of the v2 store', () => {
     expect(bench.apply('DELETE', '/a', '', { prevIndex: 2n })).toContain('"compareAndDelete"');
   });
 
-  it('102 refuses a directory where a file is needed', () => {
+  it('102 rejects a directory where a file is needed', () => {
     const bench = new Bench();
     bench.put('/d', '', dir);
     const error = '{"errorCode":102,"message":"Not a file","cause":"/1/d","index":1}';
@@ -88,7 +88,7 @@ describe('operations of the v2 store', () => {
     expect(bench.apply('DELETE', '/d', '', { prevIndex: 1n })).toBe(error);
   });
 
-  it('104 refuses a file where a directory is needed, and makes nothing', () => {
+  it('104 rejects a file where a directory is needed, and creates nothing', () => {
     const bench = new Bench();
     bench.put('/a', 'x');
     const error = '{"errorCode":104,"message":"Not a directory","cause":"/1/a","index":1}';
@@ -98,7 +98,7 @@ describe('operations of the v2 store', () => {
     expect(bench.apply('POST', '/a', 'y')).toBe(error);
   });
 
-  it('105 refuses to create what exists', () => {
+  it('105 rejects creating an existing node', () => {
     const bench = new Bench();
     bench.put('/a', 'x', absent);
     const error = '{"errorCode":105,"message":"Key already exists","cause":"/1/a","index":1}';
@@ -143,14 +143,14 @@ describe('operations of the v2 store', () => {
     expect(bench.put('/2', 'but not below')).toContain('"set"');
   });
 
-  it('nodes made in order are named after their index, in 20 digits', () => {
+  it('in-order nodes are named after their index, padded to 20 digits', () => {
     const bench = new Bench();
     bench.put('/q', '', dir);
     expect(bench.apply('POST', '/q', 'x')).toContain('"key":"/1/q/00000000000000000002"');
     expect(bench.apply('POST', '/new', '', dir)).toContain('"key":"/1/new/00000000000000000003","dir":true');
   });
 
-  it('nodes starting with `_` are hidden from lists, but can be asked for', () => {
+  it('nodes starting with `_` are hidden from listings but can be read directly', () => {
     const bench = new Bench();
     bench.put('/d/_h/x', '1');
     bench.put('/d/v', '2');
@@ -163,14 +163,14 @@ describe('operations of the v2 store', () => {
     expect(bench.get('/', { recursive: true })).not.toContain('_h');
   });
 
-  it('lists children in the order of their bytes, however they came', () => {
+  it('lists children in byte order, regardless of creation order', () => {
     const bench = new Bench();
     for (const name of ['b', 'ü', 'a', '10', '9', '__proto__x', 'B']) bench.put(`/${name}`, '');
     const keys = [...bench.get('/').matchAll(/"key":"\/1\/([^"]+)"/g)].map((match) => match[1]);
     expect(keys).toEqual(['10', '9', 'B', 'a', 'b', 'ü']);
   });
 
-  it('an error has the status of its number, and no cause where there is none', () => {
+  it('an error has the HTTP status for its code, and omits an empty cause', () => {
     const status = (code: V2Code) => new V2Error(code, bytes(''), 3).httpStatus;
     const statuses = [100, 101, 102, 104, 105, 107, 108, 110, 209, 300, 400, 401] as const;
     expect(statuses.map(status)).toEqual([404, 412, 403, 400, 412, 400, 403, 401, 400, 500, 400, 400]);
@@ -207,7 +207,7 @@ describe('operations of the v2 store', () => {
 });
 
 describe('expiry in the v2 store', () => {
-  it('counts a begun second whole and prints the time to the nanosecond', () => {
+  it('rounds the TTL up and prints the expiry to the nanosecond', () => {
     const bench = new Bench();
     bench.put('/a', 'x', { expiration: noonNs + 5n * secondNs + 1n });
     expect(bench.get('/a')).toContain('"expiration":"2026-11-21T12:00:05.000000001Z","ttl":6');
@@ -220,7 +220,7 @@ describe('expiry in the v2 store', () => {
     expect(bench.get('/a')).toContain('"ttl":-10');
   });
 
-  it('TTL expiry only by SYNC, up to its timestamp, the earliest first', () => {
+  it('happens only on SYNC, up to its timestamp, earliest first', () => {
     const bench = new Bench();
     bench.put('/late', '', bench.ttl(9n));
     bench.put('/b', '', bench.ttl(5n));
@@ -249,7 +249,7 @@ describe('expiry in the v2 store', () => {
     expect(bench.get('/kept')).toContain('"get"');
   });
 
-  it('a directory takes what is in it along, whatever that would have had left', () => {
+  it('of a directory removes its contents, regardless of their TTLs', () => {
     const bench = new Bench();
     bench.put('/d', '', { ...dir, ...bench.ttl(5n) });
     bench.put('/d/x', '', bench.ttl(50n));
@@ -259,7 +259,7 @@ describe('expiry in the v2 store', () => {
     expect(bench.store.currentIndex).toBe(3);
   });
 
-  it('an update without TTL makes a node permanent; one of a directory leaves its index', () => {
+  it('an update without a TTL makes a node permanent, and updating a directory keeps its index', () => {
     const bench = new Bench();
     bench.put('/a', 'x', bench.ttl(5n));
     bench.put('/a', 'y', present);
@@ -288,13 +288,13 @@ describe('expiry in the v2 store', () => {
     expect(bench.get('/old')).toContain('"errorCode":100');
   });
 
-  it('a duration beyond 2^63 nanoseconds ends there, as in Go', () => {
+  it('a duration beyond 2^63 nanoseconds is clamped, as in Go', () => {
     const bench = new Bench();
     bench.put('/a', '');
     expect(bench.put('/a', '', { ...present, expiration: -(2n ** 63n) })).toContain('"ttl":-9223372036,');
   });
 
-  it('SYNC with the same time removes the same nodes whatever the clock of a member says', () => {
+  it('a SYNC removes the same nodes regardless of the member’s clock', () => {
     const saves = [0n, 3n * secondNs].map((offset) => {
       const bench = new Bench();
       bench.put('/a', '', { expiration: noonNs + secondNs });

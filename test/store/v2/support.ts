@@ -10,20 +10,20 @@ export const bytes = fromText;
 export const noonNs = 1_795_262_400_000_000_000n;
 export const secondNs = 1_000_000_000n;
 
-/** A request with text for bytes; paths are as clients write them, without the namespace. */
-export interface Ask {
+/** A request with plain strings. Paths are as clients write them, without the namespace. */
+export interface RequestSpec {
   readonly method: string;
   readonly path: string;
   readonly value?: string;
   readonly rest?: Partial<V2Request>;
 }
 
-export function ask({ method, path, value = '', rest = {} }: Ask): V2Request {
+export function buildRequest({ method, path, value = '', rest = {} }: RequestSpec): V2Request {
   const key = path === '/' ? '/1' : `/1${path}`;
   return makeV2Request({ method: bytes(method), path: bytes(key), val: bytes(value), ...rest });
 }
 
-/** A store whose requests are written as one line each. */
+/** A v2 store with one-line request helpers. */
 export class Bench {
   readonly store: V2Store;
   nowNs = noonNs;
@@ -32,9 +32,9 @@ export class Bench {
     this.store = store;
   }
 
-  /** Applies a request of the log; the answer as JSON text. */
+  /** Applies a logged request and returns the response as JSON. */
   apply(method: string, path: string, value = '', rest: Partial<V2Request> = {}): string {
-    const applied = applyV2(this.store, ask({ method, path, value, rest }), this.nowNs);
+    const applied = applyV2(this.store, buildRequest({ method, path, value, rest }), this.nowNs);
     if (applied.kind === 'event') return text(eventJson(applied.event));
     if (applied.kind === 'error') return text(errorJson(applied.error));
     return applied.kind;
@@ -44,27 +44,27 @@ export class Bench {
     return this.apply('PUT', path, value, rest);
   }
 
-  /** Reads from the store itself. */
+  /** Reads locally, without the log. */
   get(path: string, rest: Partial<V2Request> = {}): string {
-    const read = readV2(this.store, ask({ method: 'GET', path, rest }), this.nowNs);
+    const read = readV2(this.store, buildRequest({ method: 'GET', path, rest }), this.nowNs);
     if (read.kind === 'event') return text(eventJson(read.event));
     if (read.kind === 'error') return text(errorJson(read.error));
-    throw new Error('a watcher was not asked for');
+    throw new Error('expected an event or an error, got a watcher');
   }
 
   watch(path: string, rest: Partial<V2Request> = {}): V2Watcher {
-    const read = readV2(this.store, ask({ method: 'GET', path, rest: { ...rest, wait: true } }), this.nowNs);
+    const read = readV2(this.store, buildRequest({ method: 'GET', path, rest: { ...rest, wait: true } }), this.nowNs);
     if (read.kind === 'watcher') return read.watcher;
     throw read.kind === 'error' ? read.error : new Error('no watcher');
   }
 
-  /** What expires within this many seconds of now. */
+  /** Applies a SYNC that expires everything due within `seconds` from now. */
   sync(seconds: bigint): void {
     const request = makeV2Request({ method: bytes('SYNC'), time: this.nowNs + seconds * secondNs });
     applyV2(this.store, request, this.nowNs);
   }
 
-  /** An expiry so many seconds from now. */
+  /** Request fields for an expiry `seconds` from now. */
   ttl(seconds: bigint): Partial<V2Request> {
     return { expiration: this.nowNs + seconds * secondNs };
   }
@@ -78,7 +78,7 @@ export function text(json: ByteString): string {
   return toText(json);
 }
 
-/** All events that wait, as `action key`. */
+/** Takes all queued events, formatted as `action key`. */
 export function taken(watcher: V2Watcher): string[] {
   return takenEvents(watcher).map((event) => `${event.action} ${toText(event.node.key)}`);
 }
@@ -89,7 +89,7 @@ export function takenEvents(watcher: V2Watcher): V2Event[] {
   return events;
 }
 
-/** The error that this ends with. */
+/** Returns the V2Error that `run` throws. */
 export function refusal(run: () => unknown): V2Error {
   try {
     run();
@@ -97,5 +97,5 @@ export function refusal(run: () => unknown): V2Error {
     if (error instanceof V2Error) return error;
     throw error;
   }
-  throw new Error('it was not refused');
+  throw new Error('expected a V2Error, but nothing was thrown');
 }

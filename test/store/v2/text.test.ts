@@ -16,8 +16,8 @@ import {
 import { cleanPath, isHiddenBelow } from '../../../core/store/v2/tree.ts';
 import { bytes, text } from './support.ts';
 
-describe('times of the v2 store', () => {
-  it('print every int64 of nanoseconds, and come back', () => {
+describe('v2 timestamps', () => {
+  it('round-trip for any int64 of nanoseconds', () => {
     fc.assert(
       fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), (ns) => {
         const printed = formatTime(ns);
@@ -28,7 +28,7 @@ describe('times of the v2 store', () => {
     );
   });
 
-  it('print as many digits of a second as are needed', () => {
+  it('print only as many fractional digits as needed', () => {
     expect(formatTime(0n)).toBe('1970-01-01T00:00:00Z');
     expect(formatTime(1_500_000_000n)).toBe('1970-01-01T00:00:01.5Z');
     expect(formatTime(-1n)).toBe('1969-12-31T23:59:59.999999999Z');
@@ -37,7 +37,7 @@ describe('times of the v2 store', () => {
     expect(formatTime(951_782_400_000_000_000n)).toBe('2000-02-29T00:00:00Z');
   });
 
-  it('are read with offsets, and not at all when there is no such time', () => {
+  it('are parsed with UTC offsets, and rejected if invalid', () => {
     expect(parseTime('1970-01-01T01:30:00.25+01:30')).toBe(250_000_000n);
     expect(parseTime('1969-12-31T23:00:00-01:00')).toBe(0n);
     expect(parseTime('2000-02-29T00:00:00Z')).toBe(951_782_400_000_000_000n);
@@ -70,7 +70,7 @@ describe('paths of the v2 store', () => {
     );
   });
 
-  it('are hidden if a name on the way down starts with `_`', () => {
+  it('are hidden if a component below the ancestor starts with `_`', () => {
     const hidden = (above: string, path: string) => isHiddenBelow(bytes(above), bytes(path));
     expect(hidden('/', '/_a')).toBe(true);
     expect(hidden('/a', '/a/_b/c')).toBe(true);
@@ -84,8 +84,8 @@ const codePoint = fc
   .oneof(fc.integer({ min: 0, max: 0xff }), fc.integer({ min: 0x2020, max: 0x2030 }), fc.nat(0x10ffff))
   .filter((point) => point < 0xd800 || point > 0xdfff);
 
-describe('texts of the v2 store', () => {
-  it('are JSON with what Go escapes on top', () => {
+describe('v2 strings', () => {
+  it('are JSON with Go’s extra escapes', () => {
     fc.assert(
       fc.property(fc.array(codePoint), (points) => {
         const value = String.fromCodePoint(...points);
@@ -107,7 +107,7 @@ describe('the membership in the v2 store', () => {
     expect(removedMemberKey(id)).toBe('/0/removed_members/abc000000000001');
   });
 
-  it('writes and reads attributes in the form of etcd', () => {
+  it('writes and reads attributes in etcd’s format', () => {
     const peerUrls = ['http://127.0.0.1:2380', 'http://[::1]:2380'];
     const voter = '{"peerURLs":["http://127.0.0.1:2380","http://[::1]:2380"]}';
     expect(raftAttributesJson({ peerUrls, isLearner: false })).toBe(voter);
@@ -119,6 +119,6 @@ describe('the membership in the v2 store', () => {
     expect(parseAttributes(json)).toEqual(attributes);
     expect(attributesJson({ name: '', clientUrls: [] })).toBe('{}');
     expect(parseAttributes(bytes('{}'))).toEqual({ name: '', clientUrls: [] });
-    expect(() => parseAttributes(bytes('{"name":3}'))).toThrow('name: expected a text, found 3');
+    expect(() => parseAttributes(bytes('{"name":3}'))).toThrow('name: expected a string, found 3');
   });
 });

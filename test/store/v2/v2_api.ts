@@ -1,24 +1,27 @@
-/** The v2 API of a real etcd. */
+/** A response from the v2 API of a real etcd. */
 import type { EtcdProcess } from '../../etcd_process.ts';
 
-export interface Answer {
+export interface V2HttpResponse {
   readonly status: number;
   readonly body: string;
 }
 
-const answerMsMax = 3000;
+const responseMsMax = 3000;
 
-export function askV2(
+export function requestV2Api(
   etcd: EtcdProcess,
   method: string,
   path: string,
   form: string | null = null,
-): Promise<Answer> {
+): Promise<V2HttpResponse> {
   const headers = form === null ? {} : { 'content-type': 'application/x-www-form-urlencoded' };
-  return etcd.ask(method, path, form, headers);
+  return etcd.request(method, path, form, headers);
 }
 
-/** Opens a stream of lines. The function that comes back waits for that many, and gives them with all that came beyond. */
+/**
+ * Opens a streaming request. The returned function waits for `count` lines and returns all lines received so
+ * far.
+ */
 export async function streamV2(
   etcd: EtcdProcess,
   path: string,
@@ -27,17 +30,17 @@ export async function streamV2(
   const response = await fetch(`${etcd.url}${path}`, { signal });
   const body = response.body?.getReader();
   if (body === undefined) throw new Error('the stream has no body');
-  let came = '';
+  let received = '';
   const decoder = new TextDecoder();
   const pump = async (): Promise<void> => {
     for (let part = await body.read(); !part.done; part = await body.read()) {
-      came += decoder.decode(part.value, { stream: true });
+      received += decoder.decode(part.value, { stream: true });
     }
   };
   pump().catch(() => undefined);
   return async (count) => {
-    const lines = () => came.split('\n').slice(0, -1);
-    const until = performance.now() + answerMsMax;
+    const lines = () => received.split('\n').slice(0, -1);
+    const until = performance.now() + responseMsMax;
     while (lines().length < count && performance.now() < until) {
       await new Promise((resolve) => setTimeout(resolve, 10));
     }

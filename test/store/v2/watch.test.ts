@@ -24,7 +24,7 @@ describe('watches of the v2 store', () => {
     expect(bench.store.watcherCount).toBe(0);
   });
 
-  it('a watch is recursive only if asked', () => {
+  it('a watch is recursive only on request', () => {
     const bench = new Bench();
     const [near, far] = [bench.watch('/d', stream), bench.watch('/d', deep)];
     bench.put('/d/x', '1');
@@ -64,13 +64,13 @@ describe('watches of the v2 store', () => {
     expect(taken(itself)).toEqual(['set /1/_x']);
   });
 
-  it('`refresh` does not notify, but counts, and keeps the value', () => {
+  it('`refresh` keeps the value and increments the index, but does not notify watchers', () => {
     const bench = new Bench();
     bench.put('/a', 'x', bench.ttl(5n));
     const watcher = bench.watch('/a', stream);
-    const answer = bench.put('/a', '', { ...bench.ttl(50n), refresh: true, prevExist: true });
-    expect(answer).toContain('"value":"x"');
-    expect(answer.endsWith(',"refresh":true}')).toBe(true);
+    const response = bench.put('/a', '', { ...bench.ttl(50n), refresh: true, prevExist: true });
+    expect(response).toContain('"value":"x"');
+    expect(response.endsWith(',"refresh":true}')).toBe(true);
     bench.put('/a', '', { ...bench.ttl(60n), refresh: true });
     bench.put('/a', '', { ...bench.ttl(70n), refresh: true, prevIndex: 3n });
     expect(taken(watcher)).toEqual([]);
@@ -84,7 +84,7 @@ describe('watches of the v2 store', () => {
     expect(taken(watcher)).toEqual(['set /1/a']);
   });
 
-  it('who watches below a directory that goes gets the directory`s event; a stream on it gets it twice (etcd)', () => {
+  it('deleting a directory notifies watchers below it, and a stream on it twice, as in etcd', () => {
     const bench = new Bench();
     bench.put('/d/x/y', '1');
     const below = bench.watch('/d/x/y', stream);
@@ -98,7 +98,7 @@ describe('watches of the v2 store', () => {
     expect(taken(above)).toEqual(['delete /1/d']);
   });
 
-  it('a watch from the past finds the first event in the history, and no more', () => {
+  it('a watch from the past gets only the first matching event in the history', () => {
     const bench = new Bench();
     for (const value of ['1', '2', '3']) bench.put('/a', value);
     bench.put('/b', '4');
@@ -110,7 +110,7 @@ describe('watches of the v2 store', () => {
     expect(bench.watch('/a', { since: 5n }).take()?.node.value).toBe('5');
   });
 
-  it('a watch from the past learns of the end of a directory above, by text, as with etcd', () => {
+  it('a watch from the past matches a deleted ancestor by string prefix, as in etcd', () => {
     const bench = new Bench();
     bench.put('/d', '', { dir: true });
     bench.put('/e', '', { dir: true, ...bench.ttl(5n) });
@@ -121,11 +121,11 @@ describe('watches of the v2 store', () => {
     bench.apply('DELETE', '/f');
     expect(taken(bench.watch('/d/x', { since }))).toEqual(['delete /1/d']);
     expect(taken(bench.watch('/e/x', { since }))).toEqual(['expire /1/e']);
-    // Not a path below, but its text starts alike.
+    // Not a descendant, but it has the same string prefix.
     expect(taken(bench.watch('/dx', { since }))).toEqual(['delete /1/d']);
     expect(taken(bench.watch('/f/x', { since }))).toEqual([]);
     expect(taken(bench.watch('/g', { since }))).toEqual([]);
-    // What was made is no end.
+    // Creating the directory does not match.
     expect(taken(bench.watch('/d/x', { since: 1n }))).toEqual(['delete /1/d']);
   });
 
@@ -138,7 +138,7 @@ describe('watches of the v2 store', () => {
     expect(never.take()).toBe(null);
   });
 
-  it('a watch index older than the history: 401 with the first index that is left', () => {
+  it('a watch index older than the history fails with 401 and the oldest available index', () => {
     const bench = new Bench();
     for (let i = 0; i < historyCapacity; i++) bench.put('/a', `${i}`);
     expect(bench.watch('/a', { since: 1n }).take()?.node.value).toBe('0');
@@ -156,7 +156,7 @@ describe('watches of the v2 store', () => {
     expect(bench.watch('/c', { since: 3n }).take()).toBe(null);
   });
 
-  it('an event is told when it comes, and the end of a watch, too', () => {
+  it('onReady is called for each event and when the watch ends', () => {
     const bench = new Bench();
     const watcher = bench.watch('/a', stream);
     const seen: string[] = [];
@@ -178,9 +178,9 @@ describe('watches of the v2 store', () => {
   });
 });
 
-/** Applies them, a second apart, with a SYNC after every seventh of what was due 13 seconds before. */
-function applyAll(store: V2Store, asked: readonly Operation[], onEach: () => void = () => undefined): void {
-  asked.forEach((one, at) => {
+/** Applies the operations one second apart. After every seventh, applies a SYNC for 13 seconds earlier. */
+function applyAll(store: V2Store, operations: readonly Operation[], onEach: () => void = () => undefined): void {
+  operations.forEach((one, at) => {
     const nowNs = noonNs + BigInt(at) * secondNs;
     const fields = one.fields['prevIndex'] === latest ? { ...one.fields, prevIndex: '3' } : one.fields;
     applyV2(store, requestOf({ ...one, fields }, nowNs), nowNs);
@@ -198,31 +198,31 @@ function saved(store: V2Store): string {
 describe('properties of the v2 store', () => {
   const many = fc.array(operation, { maxLength: 60, size: 'max' });
 
-  it('a watch and the history tell the same story', () => {
+  it('a live watch and the history report the same events', () => {
     fc.assert(
-      fc.property(many, (asked) => {
+      fc.property(many, (operations) => {
         const store = new V2Store();
         const watcher = store.watch(keysNamespace, { recursive: true, stream: true, sinceIndex: 0 });
         const events: V2Event[] = [];
-        applyAll(store, asked, () => events.push(...takenEvents(watcher)));
+        applyAll(store, operations, () => events.push(...takenEvents(watcher)));
 
-        const told: V2Event[] = [];
-        for (let since = 1; ; since = eventIndex(told.at(-1) as V2Event) + 1) {
+        const fromHistory: V2Event[] = [];
+        for (let since = 1; ; since = eventIndex(fromHistory.at(-1) as V2Event) + 1) {
           const past = store.watch(keysNamespace, { recursive: true, stream: false, sinceIndex: since });
           const event = past.take();
           past.remove();
           if (event === null) break;
-          told.push(event);
+          fromHistory.push(event);
         }
-        // The history shows hidden nodes, too, and has forgotten how far the store was.
-        const shown = told.filter(({ node }) => !node.key.includes('/_'));
-        expect(shown.map((event) => ({ ...event, etcdIndex: eventIndex(event) }))).toEqual(events);
+        // The history also includes hidden nodes, and does not keep `etcdIndex`.
+        const visible = fromHistory.filter(({ node }) => !node.key.includes('/_'));
+        expect(visible.map((event) => ({ ...event, etcdIndex: eventIndex(event) }))).toEqual(events);
       }),
       { numRuns: 60 },
     );
   });
 
-  it('the same requests make the same bytes, also through a save and beside a clone', () => {
+  it('the same requests produce the same bytes in a store, its restored copy and its clone', () => {
     fc.assert(
       fc.property(many, many, (before, after) => {
         const store = new V2Store();

@@ -55,7 +55,7 @@ function responseOf(json: JsonResponse): WatchResponse {
   };
 }
 
-/** The first `count` answers to one create request. */
+/** The first `count` responses to one create request. */
 async function watchEtcd(url: string, request: WatchCreateRequest, count: number): Promise<WatchResponse[]> {
   const { key, range_end = '', start_revision = 0 } = request;
   const create_request = {
@@ -66,7 +66,7 @@ async function watchEtcd(url: string, request: WatchCreateRequest, count: number
   };
   const abort = new AbortController();
   const timer = setTimeout(() => abort.abort(), 3000);
-  const answers: WatchResponse[] = [];
+  const responses: WatchResponse[] = [];
   try {
     const body = JSON.stringify({ create_request });
     const response = await fetch(`${url}/v3/watch`, { method: 'POST', body, signal: abort.signal });
@@ -75,20 +75,21 @@ async function watchEtcd(url: string, request: WatchCreateRequest, count: number
       const lines = (rest + new TextDecoder().decode(chunk)).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) {
-        answers.push(responseOf((JSON.parse(line) as { readonly result: JsonResponse }).result));
+        responses.push(responseOf((JSON.parse(line) as { readonly result: JsonResponse }).result));
       }
-      if (answers.length >= count) break;
+      if (responses.length >= count) break;
     }
   } finally {
     clearTimeout(timer);
     abort.abort();
   }
-  return answers;
+  return responses;
 }
 
 const names = ['a', 'b', 'c'] as const;
 const history = randomHistory();
-// Not at a delete: etcd 3.4 also drops a tombstone that stands at the compaction's own revision (etcd issue 18089).
+// Avoid a revision with a delete, because etcd 3.4 drops a tombstone at the compact revision (etcd issue
+// 18089).
 const compactRevision = 22;
 
 function randomHistory(): Change[][] {
@@ -116,7 +117,7 @@ const requests: readonly WatchCreateRequest[] = [
   { key: text('b'), start_revision: 1000 },
 ];
 
-describe.runIf(hasEtcd)('watching as a real etcd does it', () => {
+describe.runIf(hasEtcd)('watches compared with a real etcd', () => {
   let etcd: EtcdProcess;
   const bench = new WatchBench();
 

@@ -17,7 +17,7 @@ type Step =
       readonly stream: number;
       readonly key: string;
       readonly end: string;
-      /** Null: from now on; else against the present revision. */
+      /** Offset from the current revision, or null to start from now. */
       readonly start: number | null;
       readonly flags: number;
     }
@@ -39,7 +39,7 @@ const change: fc.Arbitrary<Change> = fc.oneof(
   { weight: 3, arbitrary: fc.tuple(name, fc.constantFrom('1', '2', 'long value')) },
   { weight: 1, arbitrary: fc.tuple(name, fc.constant(null)) },
 );
-// As clients may ask: no key twice. A compaction at the revision would drop all but the last change of such a key.
+// Keys are unique, as the API requires. A compaction at that revision would drop all but a key's last change.
 const changes = fc.uniqueArray(change, { minLength: 1, maxLength: 4, selector: ([key]) => key });
 const stream = fc.nat(2);
 const kind = <Kind extends string>(...kinds: Kind[]): fc.Arbitrary<Kind> => fc.constantFrom(...kinds);
@@ -90,11 +90,11 @@ const limits: fc.Arbitrary<Partial<WatchLimits>> = fc.record({
 
 interface Client {
   readonly stream: WatchStream;
-  /** By watch id; canceled ones stay until the id is used again. */
+  /** By watch id. Canceled watchers stay until the id is reused. */
   readonly watchers: Map<number, WatcherOracle>;
 }
 
-/** The system and the oracle side by side. */
+/** The system under test and its oracle. */
 class World {
   readonly bench: WatchBench;
   readonly history = new History();
@@ -150,7 +150,7 @@ class World {
 
   private restore(missed: readonly (readonly Change[])[], back: number | null): void {
     for (const list of missed) this.history.add(list);
-    // A leader's compactions reach the others sooner or later, never the other way round.
+    // A snapshot's compact revision is never older than the receiver's.
     const revision = Math.max(this.bench.store.compactRevision, this.history.revision - (back ?? Infinity));
     this.bench.restore(missed, revision > 0 ? revision : undefined);
   }
@@ -196,7 +196,7 @@ class World {
     if (id === undefined) return;
     while (!client.stream.acceptsRequests) this.take(client, 1);
     const watcher = client.watchers.get(id);
-    if (watcher !== undefined) watcher.asked = true;
+    if (watcher !== undefined) watcher.cancelRequested = true;
     client.stream.cancel(id);
   }
 
@@ -218,11 +218,11 @@ class World {
     }
   }
 
-  /** Everybody reads and catches up; then nobody may lack anything. */
+  /** Drains all streams and syncs all watchers, then checks that no events are missing. */
   settle(): void {
     const { watch } = this.bench;
     for (let round = 0; ; round++) {
-      expect(round, 'catching up ends').toBeLessThan(2000);
+      expect(round, 'catching up terminates').toBeLessThan(2000);
       for (const client of this.clients) this.take(client, Infinity);
       if (watch.unsyncedCount === 0 && watch.victimCount === 0) break;
       watch.syncUnsynced();
@@ -235,12 +235,12 @@ class World {
     const live = this.clients
       .flatMap(({ watchers }) => [...watchers.values()])
       .filter((one) => !one.canceled);
-    expect(watch.syncedCount, 'nobody is lost').toBe(live.length);
+    expect(watch.syncedCount, 'no watcher is lost').toBe(live.length);
   }
 }
 
-describe('watching against the whole history', () => {
-  it('each watcher sees exactly what it asked for, whatever the clients, compactions and snapshots do', () => {
+describe('watchers compared with the full history', () => {
+  it('each watcher gets exactly its matching events, under slow clients, compactions and snapshots', () => {
     const seen = { events: 0, compacted: 0, victims: 0, progress: 0 };
     fc.assert(
       fc.property(
@@ -255,7 +255,7 @@ describe('watching against the whole history', () => {
       ),
       { numRuns: runs(60, 1500) },
     );
-    // Sometimes is checked, too.
+    // Coverage check: each interesting case must have occurred.
     for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);
   });
 });

@@ -50,28 +50,30 @@ export interface Expectation {
   readonly range: KeyRange;
   /** First revision of interest. */
   readonly start: number;
-  /** Lowest revision that a report may name: one that asked for the future is told nothing before it. */
+  /**
+   * The lowest revision that a progress notification may report. A future watcher gets none before its start.
+   */
   readonly progressFrom: number;
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly prevKv: boolean;
 }
 
-/** Follows one watcher's answers and says what is wrong with the first that is. */
+/** Checks one watcher's responses against the history, and fails on the first wrong one. */
 export class WatcherOracle {
   readonly expectation: Expectation;
   private readonly history: History;
-  /** Everything below was seen. */
+  /** All events below this revision were received. */
   private next: number;
-  /** The watcher had caught up to here at some time, seen or not. */
+  /** The highest revision at which the watcher was known to be synced. */
   caughtUp: number;
   private parts: Event[] = [];
   private partsCompactRevision = 0;
   created = false;
   canceled = false;
-  /** The client has asked for the watcher's end. */
-  asked = false;
-  /** A compaction was the end; the client's own cancellation of it is answered as well, once. */
+  /** True if the client has canceled the watcher. */
+  cancelRequested = false;
+  /** True if a compaction canceled the watcher. The client's own cancel then still gets one response. */
   private compacted = false;
 
   constructor(history: History, expectation: Expectation) {
@@ -93,10 +95,10 @@ export class WatcherOracle {
     return found;
   }
 
-  /** An answer that carries the watcher's id. `compactRevision` is the store's, at the moment at which it was sent. */
+  /** Checks a response for this watcher. `compactRevision` is the store's at the time it was sent. */
   take(response: WatchResponse, compactRevision: number): void {
     if (this.canceled) {
-      const own = this.compacted && this.asked && response.canceled && response.compact_revision === 0;
+      const own = this.compacted && this.cancelRequested && response.canceled && response.compact_revision === 0;
       expect(own, 'nothing comes after the cancellation').toBe(true);
       this.compacted = false;
       return;
@@ -114,7 +116,7 @@ export class WatcherOracle {
 
   private takeEvents(response: WatchResponse, compactRevision: number): void {
     const { prevKv } = this.expectation;
-    // What was before is looked up for the whole answer, when its first part is sent.
+    // Previous pairs are looked up for the whole response when its first fragment is sent.
     if (this.parts.length === 0) this.partsCompactRevision = compactRevision;
     this.parts.push(...response.events);
     if (response.fragment) return;
@@ -131,11 +133,11 @@ export class WatcherOracle {
     this.next = last + 1;
   }
 
-  /** Also for a report to all watchers of the stream. */
+  /** Checks a progress notification, for this watcher or for the whole stream. */
   takeProgress(revision: number): void {
     expect(revision, 'no progress before the start').toBeGreaterThanOrEqual(this.expectation.progressFrom);
     expect(revision, 'progress does not go back').toBeGreaterThanOrEqual(this.next - 1);
-    expect(this.matching(this.next, revision), 'no events behind a progress report').toEqual([]);
+    expect(this.matching(this.next, revision), 'no undelivered events below a progress notification').toEqual([]);
     this.next = Math.max(this.next, revision + 1);
   }
 
@@ -143,16 +145,16 @@ export class WatcherOracle {
     this.canceled = true;
     if (response.compact_revision === 0) return;
     this.compacted = true;
-    expect(response.compact_revision, 'only who fell behind is canceled').toBeGreaterThan(
+    expect(response.compact_revision, 'only a lagging watcher is canceled').toBeGreaterThan(
       Math.max(this.next, this.caughtUp + 1),
     );
   }
 
-  /** Nothing is queued and nothing is left to read. */
+  /** Checks that all events have arrived. Call it when nothing is queued and all watchers are synced. */
   settle(): void {
     expect(this.created).toBe(true);
     if (this.canceled) return;
-    expect(this.matching(this.next, this.history.revision), 'everything has come').toEqual([]);
+    expect(this.matching(this.next, this.history.revision), 'all events have arrived').toEqual([]);
     this.caughtUp = Math.max(this.caughtUp, this.history.revision);
   }
 }

@@ -3,11 +3,11 @@ import { nsPerMs, watchChannelSlots, watchProgressIntervalMs } from '../../../co
 import { take, text, WatchBench } from './support.ts';
 
 const intervalNs = watchProgressIntervalMs * nsPerMs;
-/** Later than the jitter. */
+/** A time after `count` intervals, including the maximum jitter. */
 const afterInterval = (count: number): number => Math.floor(intervalNs * 1.1 * count);
 
 describe('progress on request', () => {
-  it('is answered for the whole stream, with id -1', () => {
+  it('covers the whole stream and has id -1', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -18,7 +18,7 @@ describe('progress on request', () => {
     expect(take(stream)).toEqual(['#-1 @2']);
   });
 
-  it('comes through the watch channel, behind the events', () => {
+  it('goes through the watch channel, after the events', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -27,7 +27,7 @@ describe('progress on request', () => {
     expect(take(stream)).toEqual(['#0 @1 created', '#0 @2 a=1@2', '#-1 @2']);
   });
 
-  it('is answered only if all watchers of the stream are synced', () => {
+  it('is sent only if all watchers of the stream are synced', () => {
     const bench = new WatchBench({ channelSlots: 2 });
     bench.put('a', '1');
     const stream = bench.stream();
@@ -52,7 +52,7 @@ describe('progress on request', () => {
     expect(stream.requestProgress()).toBe(false);
   });
 
-  it('is not given to a watcher that starts after the present revision', () => {
+  it('is not sent while a watcher starts after the current revision', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a'), start_revision: 3 });
@@ -65,7 +65,7 @@ describe('progress on request', () => {
     expect(take(stream)).toEqual(['#-1 @3']);
   });
 
-  it('is refused while the channel is full', () => {
+  it('is not sent while the channel is full', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -75,8 +75,8 @@ describe('progress on request', () => {
   });
 });
 
-describe('progress reports', () => {
-  it('come every ten minutes, up to a tenth later, to those who asked', () => {
+describe('periodic progress notifications', () => {
+  it('are sent every ten minutes plus up to 10% jitter, to watchers that enabled them', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a'), progress_notify: true });
@@ -104,7 +104,7 @@ describe('progress reports', () => {
     expect(take(stream)).toEqual(['#0 @2']);
   });
 
-  it('are spread over the streams', () => {
+  it('are jittered across streams', () => {
     const bench = new WatchBench();
     const streams = Array.from({ length: 20 }, () => bench.stream());
     for (const stream of streams) stream.create({ key: text('a'), progress_notify: true });
@@ -118,7 +118,7 @@ describe('progress reports', () => {
     expect(reported + bench.watch.takeReadyStreams().length).toBe(20);
   });
 
-  it('are not given to a watcher that lags or starts later', () => {
+  it('are not sent to a watcher that lags or starts in the future', () => {
     const bench = new WatchBench();
     bench.put('a');
     const stream = bench.stream();

@@ -16,7 +16,7 @@ describe('a store replaced by a snapshot', () => {
     expect(take(stream)).toEqual(['#0 @6 a=3@4 a=4@6', '#0 @7 a=5@7']);
   });
 
-  it('does not lower the revision that a watcher waits for', () => {
+  it('does not lower a watcher’s future start revision', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     bench.put('a', '1');
@@ -27,7 +27,7 @@ describe('a store replaced by a snapshot', () => {
     expect(take(stream)).toEqual(['#0 @2 created', '#0 @6 a=6@6']);
   });
 
-  it('a watcher that waits for a revision which the snapshot has gets it from there on', () => {
+  it('a watcher whose start revision is in the snapshot gets events from there on', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a'), start_revision: 4 });
@@ -36,7 +36,7 @@ describe('a store replaced by a snapshot', () => {
     expect(take(stream)).toEqual(['#0 @1 created', '#0 @5 a=4@4 a=5@5']);
   });
 
-  it('a silent watcher that had seen everything is not canceled for what was compacted before', () => {
+  it('an idle synced watcher is not canceled by compaction of revisions that it had passed', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -56,7 +56,7 @@ describe('a store replaced by a snapshot', () => {
     expect(take(stream)).toEqual(['#0 @1 created', '#0 @2 a=1@2', '#0 canceled compacted 4']);
   });
 
-  it('victims keep their batch and then read on', () => {
+  it('victims keep their batch and then catch up', () => {
     const bench = new WatchBench({ channelSlots: 1 });
     const stream = bench.stream();
     stream.create({ key: text('a') });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { watchChannelSlots, watchControlSlots } from '../../../core/limits.ts';
 import { responseText, take, text, WatchBench } from './support.ts';
 
-/** Fills the stream's channel with changes of a key that one of its watchers sees. */
+/** Fills the stream's channel by changing a watched key. */
 function fillChannel(bench: WatchBench, key: string, slots = watchChannelSlots): void {
   for (let i = 0; i < slots; i++) bench.put(key, String(i));
 }
@@ -19,7 +19,7 @@ describe('slow clients', () => {
     expect(bench.watch.victimCount).toBe(0);
     bench.put('b');
     expect(bench.watch.victimCount).toBe(1);
-    // Each answer that leaves frees one slot; two of these are of the channel.
+    // Each dequeued response frees one slot. Two of these four are in the channel.
     take(stream, 4);
     for (let i = 0; i < 3; i++) bench.put('a');
     expect(bench.watch.victimCount).toBe(2);
@@ -29,7 +29,7 @@ describe('slow clients', () => {
     ]);
   });
 
-  it('a victim’s batch is kept and counts as handed over, though unsent; then it rejoins by the present revision', () => {
+  it('a victim’s batch is delivered once, and the watcher then becomes synced or unsynced as needed', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -55,7 +55,7 @@ describe('slow clients', () => {
     expect(take(stream)).toEqual([`#1 @${missed} b=x@${missed}`, `#1 @${missed + 1} b=y@${missed + 1}`]);
   });
 
-  it('a victim of catching up goes on where its batch ends', () => {
+  it('a watcher that becomes a victim while catching up resumes after its batch', () => {
     const bench = new WatchBench({ channelSlots: 1, batchRevisionsMax: 2 });
     for (let i = 0; i < 5; i++) bench.put('a', String(i));
     const stream = bench.stream();
@@ -72,7 +72,7 @@ describe('slow clients', () => {
     expect(taken).toEqual(['#0 @6 a=0@2 a=1@3', '#0 @5 a=2@4 a=3@5', '#0 @6 a=4@6']);
   });
 
-  it('a slow watcher behind the compaction whose channel is full waits for its cancellation', () => {
+  it('a compacted watcher whose channel is full is canceled once there is room', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });
@@ -102,7 +102,7 @@ describe('slow clients', () => {
     expect([take(stream), bench.watch.victimCount]).toEqual([[], 0]);
   });
 
-  it('the answers to a client’s own requests have a buffer of 16', () => {
+  it('the control buffer holds 16 responses', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     for (let i = 0; i < watchControlSlots; i++) {
@@ -130,7 +130,7 @@ describe('slow clients', () => {
     expect(bench.watch.takeReadyStreams()).toEqual([]);
   });
 
-  it('tells once which streams got something to send', () => {
+  it('reports a stream as ready once, when its queue becomes non-empty', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create({ key: text('a') });

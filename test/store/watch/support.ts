@@ -8,10 +8,10 @@ import { RandomStream } from '../../../sim/world/random.ts';
 import { memoryBackend } from '../lease/memory_backend.ts';
 
 export const text = fromText;
-/** The range end that leaves a range open. */
+/** The `range_end` that means unbounded. */
 export const open = '\0' as ByteString;
 
-/** One change of a transaction, by text. A null value deletes. */
+/** One change in a transaction. A null value deletes the key. */
 export type Change = readonly [key: string, value: string | null];
 
 export function run(store: MvccStore, changes: readonly Change[]): number {
@@ -31,7 +31,7 @@ export function compact(store: MvccStore, revision: number): void {
   while (store.compacting) store.compactStep();
 }
 
-/** A store that can be watched, with the history that a leader would have sent it as a snapshot. */
+/** A watchable store. It records its history so that `restore` can build a leader's snapshot. */
 export class WatchBench {
   readonly store = MvccStore.open(memoryBackend());
   readonly watch: WatchableStore;
@@ -64,7 +64,7 @@ export class WatchBench {
     compact(this.store, revision);
   }
 
-  /** The leader went on without this member, and then sent it everything. */
+  /** Installs a snapshot from a leader that also applied the `missed` transactions. */
   restore(missed: readonly (readonly Change[])[], compactRevision?: number): void {
     this.history.push(...missed);
     const backend = memoryBackend();
@@ -75,7 +75,7 @@ export class WatchBench {
     this.watch.onRestore();
   }
 
-  /** Until nothing is left to do; streams have to be taken from meanwhile if they are full. */
+  /** Runs sync rounds. A watcher whose stream is full makes no progress until the test drains the stream. */
   sync(rounds = 20): void {
     for (let i = 0; i < rounds; i++) {
       this.watch.syncUnsynced();
@@ -84,13 +84,15 @@ export class WatchBench {
   }
 }
 
-/** `k=v@3` for a put at revision 3, `k@4` for a delete; `<u` what was before, if told. */
+/**
+ * Formats an event: `k=v@3` for a put at revision 3, `k@4` for a delete, and `<u@2` for `prev_kv` if present.
+ */
 export function eventText({ type, kv, prev_kv }: Event): string {
   const before = prev_kv === undefined ? '' : `<${prev_kv.value}@${prev_kv.mod_revision}`;
   return `${kv.key}${type === 'PUT' ? `=${kv.value}` : ''}@${kv.mod_revision}${before}`;
 }
 
-/** An answer on one line: `#0 @5 created`, `#1 @7 a=1@6 b@7`, `#0 canceled compacted 4`. */
+/** Formats a response on one line: `#0 @5 created`, `#1 @7 a=1@6 b@7`, `#0 canceled compacted 4`. */
 export function responseText(response: WatchResponse): string {
   const parts = [`#${response.watch_id}`];
   if (response.revision !== 0) parts.push(`@${response.revision}`);

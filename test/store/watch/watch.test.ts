@@ -4,8 +4,8 @@ import { open, take, text, WatchBench } from './support.ts';
 
 const all = { key: text(''), range_end: open };
 
-describe('a watcher’s beginning', () => {
-  it('a start revision of 0 or above the present one is synced at once', () => {
+describe('creating a watcher', () => {
+  it('a start revision of 0 or in the future is synced immediately', () => {
     const bench = new WatchBench();
     bench.put('a');
     const stream = bench.stream();
@@ -43,7 +43,7 @@ describe('a watcher’s beginning', () => {
     expect(bench.watch.syncedCount).toBe(2);
   });
 
-  it('events that come about right after the creation wait for Created, which carries the current revision', () => {
+  it('Created carries the current revision and precedes all events', () => {
     const bench = new WatchBench();
     bench.put('a');
     const stream = bench.stream();
@@ -72,7 +72,7 @@ describe('a watcher’s beginning', () => {
     expect(bench.watch.syncedCount).toBe(1);
   });
 
-  it('a negative start revision is refused', () => {
+  it('a negative start revision is rejected', () => {
     const bench = new WatchBench();
     bench.put('a');
     const stream = bench.stream();
@@ -99,8 +99,8 @@ describe('a watcher’s beginning', () => {
   });
 });
 
-describe('what a watcher gets', () => {
-  it('a change is queued at the end of its transaction, all of a revision in one answer', () => {
+describe('event delivery', () => {
+  it('changes are queued when their transaction ends, one response per revision', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     stream.create(all);
@@ -132,7 +132,7 @@ describe('what a watcher gets', () => {
     ]);
   });
 
-  it('filters leave events out, and an answer without events is not sent', () => {
+  it('filters drop events, and a response with no events left is not sent', () => {
     const bench = new WatchBench();
     bench.put('a');
     const stream = bench.stream();
@@ -146,7 +146,7 @@ describe('what a watcher gets', () => {
     expect(take(stream)).toEqual(['#1 @2 a=v@2', '#0 @3 a@3', '#1 @3 b=1@3', '#1 @4 b=2@4']);
   });
 
-  it('PrevKV is looked up when the answer is sent: nothing after a compaction', () => {
+  it('PrevKV is looked up at send time, and is absent after a compaction', () => {
     const bench = new WatchBench();
     bench.put('a', '1');
     const stream = bench.stream();
@@ -160,7 +160,7 @@ describe('what a watcher gets', () => {
     expect(take(stream)).toEqual(['#0 @4 a@4', '#0 @5 a=3@5', '#0 @6 a=4@6<3@5']);
   });
 
-  it('all events of one revision stay in one answer unless the client takes fragments', () => {
+  it('all events of a revision stay in one response unless the client enabled fragments', () => {
     const value = 'x'.repeat(100);
     const bench = new WatchBench({ responseBytesMax: 250 });
     const stream = bench.stream();
@@ -182,7 +182,7 @@ describe('what a watcher gets', () => {
     expect(parts.slice(1, 4).flatMap(({ events }) => events)).toEqual(whole);
   });
 
-  it('fragments wait for a connection that takes one answer at a time', () => {
+  it('fragments can be dequeued one at a time', () => {
     const bench = new WatchBench({ responseBytesMax: 80 });
     const stream = bench.stream();
     stream.create({ ...all, fragment: true });
@@ -220,7 +220,7 @@ describe('what a watcher gets', () => {
 });
 
 describe('catching up', () => {
-  it('a watcher gets at most 1000 revisions a round, and goes on where it stopped', () => {
+  it('a watcher gets at most 1000 revisions per round, and resumes in the next', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
     for (let i = 0; i < watchBatchRevisionsMax + 5; i++) bench.txn(['a', '1'], ['b', '1']);
@@ -249,7 +249,7 @@ describe('catching up', () => {
     expect(bench.watch.unsyncedCount).toBe(0);
   });
 
-  it('they take turns: one that can’t go on does not keep the next ones waiting', () => {
+  it('watchers are served round-robin, so a blocked one does not starve the others', () => {
     const bench = new WatchBench({ watchersPerSync: 1, channelSlots: 1, batchRevisionsMax: 1 });
     const slow = bench.stream();
     slow.create({ key: text('a') });
@@ -265,7 +265,7 @@ describe('catching up', () => {
     }
   });
 
-  it('compacted: Canceled with CompactRevision, and no revision in the header', () => {
+  it('a compacted watcher gets Canceled with CompactRevision and no header revision', () => {
     const bench = new WatchBench();
     for (let i = 0; i < 5; i++) bench.put('a', String(i));
     bench.compact(4);
@@ -283,7 +283,7 @@ describe('catching up', () => {
     expect(bench.watch.unsyncedCount).toBe(0);
   });
 
-  it('the id of a watcher that a compaction has ended is taken until the client cancels it, once', () => {
+  it('the id of a watcher canceled by compaction stays reserved until the client cancels it', () => {
     const bench = new WatchBench();
     for (let i = 0; i < 5; i++) bench.put('a', String(i));
     bench.compact(4);

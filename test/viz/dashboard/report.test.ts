@@ -6,7 +6,7 @@ import { readResults } from '../../../sim/api/swarm_results.ts';
 import { isResults, sourceOf } from '../../../viz/model/run_source.ts';
 import { translatedMessage } from '../../../viz/model/text.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
-import { parsedResults } from '../../../sim/search/swarm_results.ts';
+import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { swarmReport } from '../../../viz/worker/swarm_report.ts';
 import { inChinese } from '../languages.ts';
 import { resultsText } from './results.ts';
@@ -14,26 +14,26 @@ import { resultsText } from './results.ts';
 const report = swarmReport({ type: 'swarm', files: [{ name: 'r.jsonl', text: resultsText() }] });
 
 describe('the report of a swarm', () => {
-  it('reads a file as the command line does, an unfinished last line left out', () => {
+  it('parses a file as the CLI does, ignoring an unfinished last line', () => {
     const folder = mkdtempSync(join(tmpdir(), 'detcd-results-'));
     try {
       const path = join(folder, 'results.jsonl');
       const text = `${resultsText()}{"kind":"run","scen`;
       writeFileSync(path, text);
-      expect(parsedResults(path, text)).toEqual(readResults(path));
+      expect(parseResults(path, text)).toEqual(readResults(path));
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
   });
 
-  it('says in Chinese why it is red', () => {
-    expect(inChinese(() => report.red.map(translatedMessage))).toEqual([
+  it('translates the reasons for failure into Chinese', () => {
+    expect(inChinese(() => report.reasons.map(translatedMessage))).toEqual([
       '4 次运行中有 3 次失败',
       '“leader-isolated”在 3 次运行中从未达到这个目标：“it never did”',
     ]);
   });
 
-  it('groups failures by cause, each run with what makes it again', () => {
+  it('groups failures by cause, with a command that reproduces each run', () => {
     const [first, second] = report.failures;
     expect(first?.runs.map(({ seed }) => seed)).toEqual(['2', '3']);
     expect(first?.runs[0]?.again).toBe(
@@ -44,14 +44,14 @@ describe('the report of a swarm', () => {
     expect(second?.runs[0]?.known).toBe(false);
   });
 
-  it('counts the canary apart, failpoints that fired and those that were never armed, and the pace', () => {
+  it('reports the canary separately, fired and never armed failpoints, and runs per minute', () => {
     expect(report.canary).toMatchObject({ runs: 1, found: 1 });
     expect(report.runs).toBe(4);
     expect(report.failpoints).toEqual({ raftAfterSave: 0, walBeforeSync: 4 });
     expect(report.failpointsNeverArmed).toContain('walAfterSync');
     expect(report.failpointsNeverArmed).not.toContain('walBeforeSync');
     expect(report.pace).toEqual([4, 1]);
-    expect(report.green).toBe(false);
+    expect(report.passed).toBe(false);
     expect(structuredClone(report)).toEqual(report);
   });
 
@@ -67,11 +67,11 @@ describe('the report of a swarm', () => {
       resultsText([]).replace('"version":2', '"version":9'),
       'r.jsonl: expected results of version 2, found version 9',
     ],
-  ])('says what is wrong with a file', (text, sentence) => {
-    expect(() => parsedResults('r.jsonl', text)).toThrow(sentence);
+  ])('rejects a malformed file with a precise message', (text, message) => {
+    expect(() => parseResults('r.jsonl', text)).toThrow(message);
   });
 
-  it('tells results from traces that are lines of JSON by what they begin with', async () => {
+  it('distinguishes results from JSON Lines traces by their first bytes', async () => {
     expect(await isResults(new Blob([resultsText()]))).toBe(true);
     expect(await isResults(new Blob(['{"kind":"boot"}\n']))).toBe(false);
     expect(await isResults(new Blob([]))).toBe(false);
@@ -92,7 +92,7 @@ describe('the report of a swarm', () => {
     );
   });
 
-  it('says how long things took', () => {
+  it('formats durations', () => {
     expect([400, 12_000, 200_000, 4_800_000, 100_000_000].map(spanText)).toEqual([
       '0 s',
       '12 s',

@@ -48,7 +48,9 @@ const failure = {
   atNs: 5,
 };
 
-/** Two runs fail for one cause, one for another; one is of a scenario of somebody's own; the canary is found. */
+/**
+ * One passing run, two failures with the same cause, one failure in a user's scenario, and a detected canary.
+ */
 export const results: readonly SwarmResult[] = [
   result({}),
   result({ seed: '2', passed: false, failures: [failure], endedMs: 70_000 }),

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { plantedBugs } from '../../../scenarios/bugs/registry.ts';
+import { injectedBugs } from '../../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { linkWords, sourceOf } from '../../../viz/model/run_source.ts';
+import { linkParams, sourceOf } from '../../../viz/model/run_source.ts';
 import { translatedMessage } from '../../../viz/model/text.ts';
-import { exhibitAddress, families, familyOf, retold } from '../../../viz/page/gallery.ts';
+import { exhibitAddress, families, familyOf, translateExhibit } from '../../../viz/page/gallery.ts';
 import { galleryForPage } from '../../../viz/worker/requests.ts';
 import { inChinese } from '../languages.ts';
 import { ignoredTranslations } from '../translated.ts';
@@ -11,13 +11,13 @@ import { ignoredTranslations } from '../translated.ts';
 const { exhibits, totals } = galleryForPage();
 
 describe('the gallery', () => {
-  it('has every planted bug, in a family', () => {
-    expect(exhibits.map(({ id }) => id).toSorted()).toEqual(plantedBugs.map(({ id }) => id).toSorted());
+  it('lists every injectable bug in a family', () => {
+    expect(exhibits.map(({ id }) => id).toSorted()).toEqual(injectedBugs.map(({ id }) => id).toSorted());
     const letters = families.map(([letter]) => letter);
     expect(exhibits.filter((exhibit) => !letters.includes(familyOf(exhibit)))).toEqual([]);
   });
 
-  it('has a script for each bug that really happened, on a scenario that can be run', () => {
+  it('has a runnable script for each real bug', () => {
     const without = exhibits.filter(({ code, script }) => code !== null && script === null);
     expect(without.map(({ id }) => id)).toEqual([]);
     for (const { script } of exhibits) {
@@ -30,8 +30,8 @@ describe('the gallery', () => {
   it('uses the Chinese translation of every field, and of the search results', () => {
     const texts = inChinese(() =>
       exhibits
-        .map(retold)
-        .flatMap(({ title, cause, guarantee, missed, lesson, chance, script }) => [
+        .map(translateExhibit)
+        .flatMap(({ title, cause, guarantee, missed, lesson, randomSearch: chance, script }) => [
           title,
           cause,
           guarantee,
@@ -43,17 +43,17 @@ describe('the gallery', () => {
     );
     expect(ignoredTranslations(texts)).toEqual([]);
     const hunted = inChinese(() =>
-      exhibits.map((exhibit) => translatedMessage(exhibit.chance ?? undefined)).join(),
+      exhibits.map((exhibit) => translatedMessage(exhibit.randomSearch ?? undefined)).join(),
     );
     for (const text of [hunted, inChinese(() => translatedMessage(totals))])
       expect(text).toMatch(/\p{Script=Han}/u);
   });
 
-  it('survives being sent by a worker', () => {
+  it('can be sent with postMessage', () => {
     expect(structuredClone(galleryForPage())).toEqual(galleryForPage());
   });
 
-  it('links to the run of a script, with its bug on and its story beside', () => {
+  it("links to a script's run, with its bug injected and described", () => {
     const exhibit = exhibits.find(({ id }) => id === 'local-reads');
     if (exhibit === undefined) throw new Error('no such bug');
     const address = new URL(`http://page/${exhibitAddress(exhibit) ?? ''}`);
@@ -66,7 +66,7 @@ describe('the gallery', () => {
         options: { bugs: ['local-reads'] },
       },
     });
-    expect(linkWords(address).get('bug')).toBe('local-reads');
+    expect(linkParams(address).get('bug')).toBe('local-reads');
     expect(exhibitAddress({ ...exhibit, script: null })).toBeNull();
   });
 });

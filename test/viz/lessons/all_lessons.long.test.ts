@@ -7,11 +7,11 @@ describe('every lesson', () => {
     checkLesson(lesson);
   });
 
-  it.each(lessons)('$id does not tell an answer before it is given', (lesson) => {
+  it.each(lessons)('$id does not give away an answer early', (lesson) => {
     checkNoHints(lesson);
   });
 
-  it.each(lessons)('$id ends with its cluster, live', (lesson) => {
+  it.each(lessons)('$id can continue live', (lesson) => {
     checkEnd(lesson);
   });
 });

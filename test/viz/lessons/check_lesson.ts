@@ -4,10 +4,10 @@ import {
   type Lesson,
   type LessonStep,
   runAddress,
-  say,
+  renderText,
   type Scene,
-  walk,
-  type Words,
+  resolveScenes,
+  type LessonText,
 } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
 import { newsAt, restNs } from '../../../viz/panels/stage.ts';
@@ -17,17 +17,20 @@ import { madeRuns } from './made_runs.ts';
 import { general, type Sentences, sentences } from './sentences.ts';
 import { Witness } from './witness.ts';
 
-/** Every number and every name of a machine. */
+/** Extracts the numbers and machine names. */
 const factsIn = (text: string): Set<string> => new Set(text.match(/[nc]?\d+(?:[.,]\d+)*/g));
 
 const sentencesOf = (text: string): string[] => text.split(/(?<=[.?!][”)]?) |(?<=[。？！][”）]?)(?![”）]|$)/);
 
 const numerals = { two: '两二', three: '三', four: '四', five: '五', ten: '十', eleven: '十', forty: '四' };
 
-/** Sentence by sentence, the Chinese has the numbers and names of the English, also those in words. */
-function checkChinese(words: Words, scene: Scene): void {
-  const [english, chinese] = [say(words, scene), inChinese(() => say(words, scene))];
-  // Not translated yet, as a whole or in part: `npm run translations` lists it.
+/**
+ * Checks that each Chinese sentence has the same numbers and names as the English one, including spelled-out
+ * numbers.
+ */
+function checkChinese(words: LessonText, scene: Scene): void {
+  const [english, chinese] = [renderText(words, scene), inChinese(() => renderText(words, scene))];
+  // Skip text that is not fully translated. `npm run translations` lists it.
   if (chinese === english || hasEnglish(chinese)) return;
   expect.soft(sentencesOf(chinese).map(factsIn), chinese).toEqual(sentencesOf(english).map(factsIn));
   const lost = sentencesOf(english).flatMap((sentence, at) =>
@@ -40,26 +43,29 @@ function checkChinese(words: Words, scene: Scene): void {
   expect.soft(lost, chinese).toEqual([]);
 }
 
-/** Each sentence that is no question has its entry, each entry its sentence, and what an entry asks of the run is so. */
-function checkSentences(texts: readonly Words[], known: Sentences, scene: Scene): void {
+/**
+ * Checks that the statements match the entries of sentences.ts one to one, and that each entry's conditions
+ * hold.
+ */
+function checkSentences(texts: readonly LessonText[], known: Sentences, scene: Scene): void {
   const entries = Object.entries(known).map(([template, check]) => {
     const pattern = template.replaceAll(/[.*+?^$()|[\]\\]/g, '\\$&').replaceAll('{}', '(.+?)');
     return { template, check, pattern: new RegExp(`^${pattern}$`) };
   });
-  const said = texts.flatMap((words) => sentencesOf(say(words, scene)));
-  for (const sentence of said) {
+  const rendered = texts.flatMap((words) => sentencesOf(renderText(words, scene)));
+  for (const sentence of rendered) {
     const entry = entries[0];
     const values = entry?.pattern.exec(sentence)?.slice(1);
     if (entry === undefined || values === undefined) {
       if (sentence.endsWith('?')) continue;
       throw new Error(
-        `sentences.ts must check "${sentence}", or call it general; it has "${entry?.template}"`,
+        `sentences.ts needs a check or \`general\` for "${sentence}"; its next entry is "${entry?.template}"`,
       );
     }
     entries.shift();
     const { check } = entry;
     expect
-      .soft(check === general ? 0 : check.length - 1, `values that are checked of: ${sentence}`)
+      .soft(check === general ? 0 : check.length - 1, `number of checked values in: ${sentence}`)
       .toBe(values.length);
     if (check === general) continue;
     const conditions = [check(new Witness(scene), ...values)].flat();
@@ -70,15 +76,15 @@ function checkSentences(texts: readonly Words[], known: Sentences, scene: Scene)
   expect
     .soft(
       entries.map(({ template }) => template),
-      'no longer said',
+      'entries that match no sentence',
     )
     .toEqual([]);
 }
 
-/** Makes a lesson's runs and holds every sentence to what it says of them, in both languages. */
+/** Simulates a lesson's runs and checks every sentence against them, in both languages. */
 export function checkLesson(lesson: Lesson): void {
   const runs = madeRuns(lesson);
-  const scenes = walk(lesson, runs);
+  const scenes = resolveScenes(lesson, runs);
   const known = sentences[lesson.id] ?? [];
   scenes.forEach((scene, at) => {
     const step = lesson.steps[at];
@@ -86,28 +92,28 @@ export function checkLesson(lesson: Lesson): void {
     expect(scene.shown, `${step.title}: the answer comes with or after the question`).toBeGreaterThanOrEqual(
       scene.at,
     );
-    expect(step.assert.holds(scene), `${step.title}: ${say(step.assert.says, scene)}`).toBe(true);
-    const texts: readonly Words[] = [step.text, step.answer, step.question.ask, ...step.question.choices];
-    for (const words of texts) expect(say(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
-    for (const words of [...texts, step.title, step.assert.says]) checkChinese(words, scene);
-    checkSentences([step.text, step.question.ask, step.answer], known[at] ?? {}, scene);
+    expect(step.assert.holds(scene), `${step.title}: ${renderText(step.assert.claim, scene)}`).toBe(true);
+    const texts: readonly LessonText[] = [step.text, step.answer, step.question.prompt, ...step.question.choices];
+    for (const words of texts) expect(renderText(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
+    for (const words of [...texts, step.title, step.assert.claim]) checkChinese(words, scene);
+    checkSentences([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
     expect(
       inChinese(() => step.assert.holds(scene)),
       step.title,
     ).toBe(true);
-    const choices = inChinese(() => step.question.choices.map((words) => say(words, scene)));
+    const choices = inChinese(() => step.question.choices.map((words) => renderText(words, scene)));
     expect(new Set(choices).size, step.title).toBe(choices.length);
   });
   checkChinese(lesson.end, scenes.at(-1) as Scene);
   checkSentences([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
 }
 
-/** They tell nothing. */
+/** Stop words, which give no hint. */
 const small = new Set(
   'election that then them they there their this what when with have does from will were'.split(' '),
 );
 
-/** Words of four letters or more, by their first four: "commits" is "committed", "pre-votes" is "pre-candidate". */
+/** Reduces words of four or more letters to their first four, so that "commits" matches "committed". */
 const stemsOf = (texts: readonly string[]): string[] =>
   (
     texts
@@ -118,36 +124,39 @@ const stemsOf = (texts: readonly string[]): string[] =>
     .filter((word) => !small.has(word))
     .map((word) => word.slice(0, 4));
 
-/** What stands around an open question (titles, the run's name, what is waited for, the stage's news) has no word that only the answer has. */
+/**
+ * Checks that the text around an open question (titles, run name, waiting message, stage headline) has no
+ * word that appears only in the answer.
+ */
 export function checkNoHints(lesson: Lesson): void {
-  const told: string[] = [];
-  walk(lesson, madeRuns(lesson)).forEach((scene, at) => {
+  const seen: string[] = [];
+  resolveScenes(lesson, madeRuns(lesson)).forEach((scene, at) => {
     const step = lesson.steps[at] as LessonStep;
-    const { ask, choices, right } = step.question;
-    const said = (all: readonly Words[]): string[] => all.map((words) => say(words, scene));
-    told.push(...said([step.text, ask]));
-    const [choice = '', answer = ''] = said([choices[right] ?? '', step.answer]);
-    // Of the answer's many words only terms such as "pre-vote".
+    const { prompt: ask, choices, right } = step.question;
+    const rendered = (all: readonly LessonText[]): string[] => all.map((words) => renderText(words, scene));
+    seen.push(...rendered([step.text, ask]));
+    const [choice = '', answer = ''] = rendered([choices[right] ?? '', step.answer]);
+    // From the explanation, consider only hyphenated terms such as "pre-vote".
     const terms = answer.match(/\w+-\w+/g) ?? [];
-    const known = new Set(stemsOf(told));
+    const known = new Set(stemsOf(seen));
     const secret = new Set(stemsOf([choice, ...terms]).filter((stem) => !known.has(stem)));
     const news = newsAt(scene.run, restNs(scene.run, scene.at, step), lesson.plain ?? null, true);
     const runName = lesson.runs.length > 1 ? (lesson.runs[step.run ?? 0]?.name ?? '') : '';
     const hints = [lesson.title, step.title, step.waits, runName, news].filter((text) =>
       stemsOf([text]).some((stem) => secret.has(stem)),
     );
-    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ words }) => words);
+    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ label: words }) => words);
     expect.soft(found, step.title).not.toContain(news);
     expect.soft(news, step.title).not.toContain('unsynced');
     expect.soft(hints, `${step.title}: ${choice}`).toEqual([]);
-    told.push(choice, answer);
+    seen.push(choice, answer);
   });
 }
 
-/** At its end a lesson hands over each of its clusters, live, at the very point at which it was left. */
+/** Checks that each of a lesson's runs can continue live from exactly where the lesson ends. */
 export function checkEnd(lesson: Lesson): void {
   const runs = madeRuns(lesson);
-  const ends = endsOf(lesson, runs, walk(lesson, runs));
+  const ends = endsOf(lesson, runs, resolveScenes(lesson, runs));
   lesson.runs.forEach((run, at) => {
     const start = liveStart(new URL(`http://page/${runAddress(run, ends[at] ?? 0)}`));
     if (start === null) throw new Error(`${lesson.id}: no live run`);

@@ -5,7 +5,7 @@ import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { election, splitVote } from '../../../viz/lessons/elections.ts';
 import { leaseExpiry } from '../../../viz/lessons/clients.ts';
 import { fromZero } from '../../../viz/lessons/from_zero.ts';
-import { itself, type Lesson, LessonError, say, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
+import { itself, type Lesson, LessonError, renderText, resolveScenes, choiceOrder } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
@@ -15,13 +15,13 @@ import { hasEnglish, inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
-import { patternOf, tradeWords } from './trade_words.ts';
+import { patternOf, technicalTerms } from './technical_terms.ts';
 
-/** Those whose runs are short; the others are in the long test. */
+/** The lessons with short runs. all_lessons.long.test.ts covers the others. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
 
 describe('lessons', () => {
-  it('are twenty-two, each with a name of its own, on scenarios and bugs that exist', () => {
+  it('number twenty-two, with unique ids and existing scenarios and bugs', () => {
     expect(lessons).toHaveLength(22);
     expect(new Set(lessons.map(({ id }) => id)).size).toBe(22);
     for (const { runs } of lessons) {
@@ -32,7 +32,7 @@ describe('lessons', () => {
     }
   });
 
-  it('on other systems show etcd beside each', () => {
+  it('on other systems show etcd side by side', () => {
     expect(
       otherSystems.map(
         ({ sideBySide, runs }) => sideBySide === true && runs.some(({ name }) => name === 'with etcd'),
@@ -40,7 +40,7 @@ describe('lessons', () => {
     ).toEqual([true, true, true, true]);
   });
 
-  it('ask at every step, with different choices, one of which is right, and not always the same', () => {
+  it('have distinct choices at every step, and the correct index varies', () => {
     const steps = lessons.flatMap(({ steps: own }) => own);
     for (const { question, title } of steps) {
       expect(new Set(question.choices).size, title).toBe(question.choices.length);
@@ -54,53 +54,53 @@ describe('lessons', () => {
     checkLesson(lesson);
   });
 
-  it.each([election, leaseExpiry])('$id ends with its cluster, live, where it was left', (lesson) => {
+  it.each([election, leaseExpiry])('$id can continue live from where it ends', (lesson) => {
     checkEnd(lesson);
   });
 
-  const told = (lesson: Lesson): string =>
-    walk(lesson, madeRuns(lesson))
+  const textOf = (lesson: Lesson): string =>
+    resolveScenes(lesson, madeRuns(lesson))
       .flatMap((scene, at) =>
-        [lesson.steps[at]?.text, lesson.steps[at]?.answer].map((words) => say(words ?? '', scene)),
+        [lesson.steps[at]?.text, lesson.steps[at]?.answer].map((words) => renderText(words ?? '', scene)),
       )
       .join(' ');
 
-  it('on snapshots has numbers that fit each other and its scenario', () => {
+  it('on snapshots quote numbers that match the scenario', () => {
     checkLesson(snapshotInstall);
     expect(findScenario('lesson-snapshot')).toMatchObject({
       machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
     });
-    expect(told(snapshotInstall)).toMatch(
+    expect(textOf(snapshotInstall)).toMatch(
       /entry 42\..*more than 20 .* at 63: the entries up to 58 are gone.*begins at 80\./,
     );
   });
 
-  it('on watches says which kind of crash is silent', () => {
-    expect(told(watchResume)).toMatch(
+  it('on watches distinguish a killed process from a silent machine crash', () => {
+    expect(textOf(watchResume)).toMatch(
       /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s/,
     );
   });
 
-  it('that do not fit their run say which step waits for what', () => {
+  it('throw an error that names the step if they do not match their run', () => {
     const runs = madeRuns(election);
     const [first] = election.steps;
     if (first === undefined) throw new Error('no step');
     const inVain = { ...election, steps: [{ ...first, when: () => -1, waits: 'rain' }] };
-    expect(() => walk(inVain, runs)).toThrow(
-      new LessonError(`lesson election, "${first.title}": it waits in vain: rain`),
+    expect(() => resolveScenes(inVain, runs)).toThrow(
+      new LessonError(`lesson election, "${first.title}": the awaited event never occurs: rain`),
     );
     const unanswered = { ...election, steps: [{ ...first, reveal: () => -1 }] };
-    expect(() => walk(unanswered, runs)).toThrow(/the event that answers never comes/);
-    expect(() => walk({ ...election, steps: [{ ...first, run: 1 }] }, runs)).toThrow(/there is no run 1/);
+    expect(() => resolveScenes(unanswered, runs)).toThrow(/the event to reveal never occurs/);
+    expect(() => resolveScenes({ ...election, steps: [{ ...first, run: 1 }] }, runs)).toThrow(/there is no run 1/);
   });
 
-  it('go on after what the step before has shown', () => {
+  it('search from the event that the previous step revealed', () => {
     const runs = madeRuns(election);
-    const [first, second] = walk(election, runs);
+    const [first, second] = resolveScenes(election, runs);
     expect(second?.at).toBeGreaterThan(first?.shown ?? Infinity);
     const [step] = election.steps;
     if (step === undefined) throw new Error('no step');
-    const twice = walk(
+    const twice = resolveScenes(
       { ...election, steps: [step, { ...step, when: (_, after) => after + 1, reveal: itself }] },
       runs,
     );
@@ -117,27 +117,27 @@ it('no letter is the right answer to half of the questions', () => {
 });
 
 describe('the lessons from zero', () => {
-  /** All that is read, in its order: the texts, and what the stage says on the way to each. */
+  /** Returns all text in reading order, including the stage's headlines. */
   const read = (): string =>
     fromZero
       .flatMap((lesson) => [
-        ...walk(lesson, madeRuns(lesson)).flatMap((scene, at) => {
+        ...resolveScenes(lesson, madeRuns(lesson)).flatMap((scene, at) => {
           const { text, question, answer, assert } = lesson.steps[at] as (typeof lesson.steps)[number];
           const news = (event: number): string =>
             newsAt(scene.run, scene.run.trace.timesNs[event] as number, lesson.plain ?? null);
-          const texts = [text, news(scene.at), question.ask, ...question.choices, answer, assert.says];
-          return [...texts.map((words) => say(words, scene)), news(scene.shown)];
+          const texts = [text, news(scene.at), question.prompt, ...question.choices, answer, assert.claim];
+          return [...texts.map((words) => renderText(words, scene)), news(scene.shown)];
         }),
         translated(lesson.end),
       ])
       .join('\n');
 
   it.for(['en', 'zh'] as const)(
-    'explain each word of the trade where it first stands, and do without the others: %s',
+    'define each technical term at its first use, and avoid all others: %s',
     (language, { skip }) => {
       const text = language === 'zh' ? inChinese(read) : read();
       skip(language === 'zh' && hasEnglish(text), 'the translation is incomplete');
-      const { explained, others } = tradeWords[language];
+      const { explained, others } = technicalTerms[language];
       for (const word of explained)
         expect(text.slice(text.search(patternOf(word)) - 1).slice(0, word.length + 1)).toBe(`*${word}`);
       expect(text).not.toMatch(others);

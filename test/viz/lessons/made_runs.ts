@@ -7,7 +7,7 @@ import type { RunModel } from '../../../viz/model/run_model.ts';
 
 const made = new Map<Lesson['runs'], readonly RunModel[]>();
 
-/** Every run of a lesson, as the page's worker makes it. */
+/** Simulates a lesson's runs as the viewer's worker does, and caches them. */
 export function madeRuns({ runs }: Lesson): readonly RunModel[] {
   const models =
     made.get(runs) ??

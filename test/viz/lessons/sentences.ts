@@ -1,9 +1,10 @@
 /**
- * Every sentence of every lesson, step by step, and last what is to be remembered. Beside each stands what the run must show for it to be true, or
- * `general`: it explains a word, or says what holds of any run. A sentence that is not here fails its lesson's test. Questions state nothing.
+ * Every statement of every lesson, by step and then the closing summary. Each maps to a check against the
+ * run, or to `general` if it is a definition or holds for any run. A statement that is missing here fails its
+ * lesson's test. Questions need no entry.
  *
- * `{}` is a name or a number that the lesson takes from its run; the check gets it as it was printed. A check gives conditions: all must be true, or
- * counts above zero. How events are asked for: witness.ts.
+ * `{}` stands for a name or number taken from the run, which the check receives as printed. A check returns
+ * conditions, each of which must be true or a positive count. witness.ts describes the event queries.
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import type { Witness } from './witness.ts';
@@ -14,7 +15,7 @@ type Check = (w: Witness, ...values: string[]) => Condition | readonly Condition
 export const general = 'general';
 export type Sentences = Readonly<Record<string, Check | typeof general>>;
 
-const [cut, heal, put, get] = [/"cut"/, /"heal"/, /^put /, /^get /];
+const [cut, heal, put, get] = [/"partition"/, /"heal"/, /^put /, /^get /];
 const number = (printed: string): number => Number(printed.replaceAll(',', ''));
 const within = (value: number, low: number, high: number): boolean => low <= value && value <= high;
 const kinds = (all: readonly unknown[]): number => new Set(all).size;
@@ -26,7 +27,7 @@ const settings = (w: Witness): Readonly<Record<string, unknown>> => {
 const hasBug = (w: Witness, bug: string): boolean => JSON.stringify(w.run.info.options).includes(`"${bug}"`);
 const isEtcd = (w: Witness): boolean =>
   w.run.info.messageTypes === undefined && w.all('send MsgApp').length > 0;
-const isSameStory = (w: Witness, bug: string): Condition[] => {
+const isSameScenario = (w: Witness, bug: string): Condition[] => {
   const first = w.other(0, 'boot');
   const [one, two] = [first.run.info, w.run.info];
   return [one.scenario === two.scenario, one.seed === two.seed, hasBug(first, bug), !hasBug(w, bug)];
@@ -46,7 +47,7 @@ const agree: Sentences[] = [
     ],
     'The dots are *messages*: they carry x to all three.': (w) =>
       w.inRole('follower').map((name) => w.during(`${name} deliver MsgApp`)),
-    'Each now has its own *copy*.': (w) => w.saying(1, w.shown).length === 3,
+    'Each now has its own *copy*.': (w) => w.holding(1, w.shown).length === 3,
   },
   {
     'The *network* (the lines) breaks: {} is cut off from the others.': (w, away) => [
@@ -55,10 +56,10 @@ const agree: Sentences[] = [
     ],
     'Now c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
     'Two copies say 2, and c1 hears “done”.': (w) => [
-      w.saying(2, w.shown).length === 2,
+      w.holding(2, w.shown).length === 2,
       w.during('c1 return ok'),
     ],
-    'But {} still says 1.': (w, away) => w.saying(1, w.shown).join() === away,
+    'But {} still says 1.': (w, away) => w.holding(1, w.shown).join() === away,
   },
   {
     'c2 asks {}: *get* x, quickly.': (w, away) => [
@@ -88,7 +89,7 @@ const oneDies: Sentences[] = [
     'c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
     'Two of three are enough: c1 hears “done”.': (w) => [
       w.members.length === 3,
-      w.saying(2, w.shown).length === 2,
+      w.holding(2, w.shown).length === 2,
       w.inRole('down', w.shown).length === 1,
       w.during('c1 return ok'),
     ],
@@ -97,11 +98,11 @@ const oneDies: Sentences[] = [
     '{} starts again with its old copy, x = 1.': (w, back) => [
       w.last(`${back} boot`) > w.last(`${back} crash`),
       w.before(`${back} crash`),
-      w.saying(1).join() === back,
+      w.holding(1).join() === back,
     ],
     '{} is sent what it has missed.': (w, back) => [
       w.during(`${back} deliver MsgApp`),
-      w.saying(2, w.shown).includes(back),
+      w.holding(2, w.shown).includes(back),
     ],
   },
   { 'With three machines, one may die.': general },
@@ -116,14 +117,14 @@ const leader: Sentences[] = [
       w.is(w.at, `${first} role candidate`),
       w.before('role candidate') === 1,
     ],
-    'It asks for *votes*: this is an *election*.': (w) => w.during(`${w.who(w.at)} send MsgVote`) === 2,
+    'It asks for *votes*: this is an *election*.': (w) => w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
     'With two of three, its own included, {} leads.': (w, first) => [
       w.during('deliver MsgVoteResp') === 1,
       w.leader(w.shown) === first,
     ],
   },
   {
-    'The leader keeps saying “I am here”.': (w) => w.before(`${w.who(w.at)} send MsgHeartbeat`) > 20,
+    'The leader keeps saying “I am here”.': (w) => w.before(`${w.laneName(w.at)} send MsgHeartbeat`) > 20,
     'Each such *heartbeat* (grey dots) restarts the timers.': general,
     'Now {}, the leader, dies.': (w, dead) => [w.is(w.at, `${dead} crash`), w.leader(w.at - 2) === dead],
     'No heartbeat comes, so a timer ends.': (w) => [
@@ -178,7 +179,7 @@ const majority: Sentences[] = [
     'That is a *majority*: two of three, or three of five.': general,
   },
   {
-    'All five are back.': (w) => w.saying(1).length === 5 && w.inRole('down').length === 0,
+    'All five are back.': (w) => w.holding(1).length === 5 && w.inRole('down').length === 0,
     'Then the network breaks: {} and {} are on one side, three machines on the other.': (w, one, two) =>
       w.cutOff() === `${one} ${two}`,
     'c1 asks {}, the leader: put x = 2.': (w, asked) => [
@@ -201,7 +202,7 @@ const majority: Sentences[] = [
     'c2 has asked the new leader: put x = 3, and has heard “done”.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
     'Now the network is whole again.': (w) => w.is(w.at, 'fault', heal),
-    'What a majority has stored stays.': (w) => [w.saying(3).length === 3, w.saying(3, w.shown).length === 5],
+    'What a majority has stored stays.': (w) => [w.holding(3).length === 3, w.holding(3, w.shown).length === 5],
     'Five machines cannot make two groups of three, so only one side can ever go on.': general,
     'That is why there are never two truths.': general,
   },
@@ -220,7 +221,7 @@ const election: Sentences[] = [
     'Each waits for a leader to speak, 1 to 2 seconds, drawn at random.': general,
     'Nobody speaks.': (w) => !w.before('deliver'),
     'The first whose time is up is {}.': (w, first) => [
-      w.who(w.at) === first,
+      w.laneName(w.at) === first,
       w.before('role preCandidate') === 1,
     ],
     '{} asks first: these are pre-votes.': (w, first) => [
@@ -228,7 +229,7 @@ const election: Sentences[] = [
       !w.during('send MsgVote'),
     ],
     'Its term stays as it was; somebody who merely lost the connection does no harm that way.': (w) =>
-      w.term(w.who(w.at), w.shown - 1) === w.term(w.who(w.at), w.last(`${w.who(w.at)} role follower`)),
+      w.term(w.laneName(w.at), w.shown - 1) === w.term(w.laneName(w.at), w.last(`${w.laneName(w.at)} role follower`)),
     'The others would vote for it, for they hear no leader either.': (w) =>
       w.during('send MsgPreVoteResp reject=0') === 2,
   },
@@ -258,7 +259,7 @@ const election: Sentences[] = [
     '{} later {} has heard nothing for its whole timeout, and asks.': (w, time, next) => [
       w.time() === time,
       w.is(w.shown, `${next} role preCandidate`),
-      w.ms(w.last(`${next} deliver from=${w.who(w.at)}`, undefined, w.shown)) >= 900,
+      w.ms(w.last(`${next} deliver from=${w.laneName(w.at)}`, undefined, w.shown)) >= 900,
     ],
     'Until then nobody can write: this is the price of a crash.': (w) => [
       w.during('invoke', put),
@@ -275,7 +276,7 @@ const election: Sentences[] = [
       w.arg(w.next(`${old} recovered`), 'entries'),
       w.is(w.next(`${old} role`), 'role term=2'),
     ],
-    'Everybody starts as a follower.': (w) => w.is(w.next(`${w.who(w.at)} role`), 'role follower'),
+    'Everybody starts as a follower.': (w) => w.is(w.next(`${w.laneName(w.at)} role`), 'role follower'),
     'The first message of a higher term, {}, tells {} that there is a newer leader, and it follows.': (
       w,
       higher,
@@ -318,7 +319,7 @@ const splitVote: Sentences[] = [
             w.last(`${name} vote term=${w.term(name)} votedFor=${name}`) < w.last(`${name} syncDone`, /wal/),
         ),
     'All requests are refused.': (w) => [
-      w.all(`send MsgVoteResp term=${w.term(w.who(w.at))} reject=1`).length === 3 * 2,
+      w.all(`send MsgVoteResp term=${w.term(w.laneName(w.at))} reject=1`).length === 3 * 2,
     ],
     '{} sees that it can’t win any more and gives up; the term ends without a leader.': (w, it) => [
       w.is(w.shown, `${it} role follower term=${w.term(it)}`),
@@ -335,10 +336,10 @@ const splitVote: Sentences[] = [
       w.before('fault') === w.before('fault', /"crash"/),
     'The others still had time left.': (w) => !w.during('role preCandidate'),
     'It asked, was elected and leads {} later.': (w, time) => [
-      w.leader(w.shown) === w.who(w.at),
+      w.leader(w.shown) === w.laneName(w.at),
       w.time() === time,
     ],
-    'Ties are broken by chance: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.':
+    'Ties are broken at random: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.':
       general,
   },
   {
@@ -352,7 +353,7 @@ const wasAway = (w: Witness): string => w.cutOff(w.last('fault', cut));
 
 const prevote: Sentences[] = [
   {
-    'Two clusters, one story: the first without PreVote, the second with it.': (w) =>
+    'Two clusters, one scenario: the first without PreVote, the second with it.': (w) =>
       bothCuts(w)
         .map((each) => each.all('send MsgPreVote').length > 0)
         .join() === 'false,true',
@@ -385,7 +386,7 @@ const prevote: Sentences[] = [
     'Without a majority that says yes it raises nothing, however long it is alone.': general,
   },
   {
-    'The cut heals.': (w) => w.is(w.at, 'fault', heal),
+    'The partition heals.': (w) => w.is(w.at, 'fault', heal),
     'Without PreVote, {} hears a heartbeat of term {}, lower than its own.': (w, away, low) => [
       w.during(`send MsgHeartbeat to=${away} term=${low}`),
       w.during(`${away} deliver MsgHeartbeat`),
@@ -398,7 +399,7 @@ const prevote: Sentences[] = [
     ],
     'A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.':
       (w) => [
-        w.leader() === w.who(w.shown),
+        w.leader() === w.laneName(w.shown),
         !w.before('crash'),
         w.inRole('leader', w.shown).length === 0,
         w.after('role leader'),
@@ -459,7 +460,7 @@ const replication: Sentences[] = [
   {
     'One of the two followers has the entry on its disk and says so.': (w) => {
       const answer = w.run.trace.causes[w.at] as number;
-      const it = w.who(answer);
+      const it = w.laneName(answer);
       return [
         w.arg(answer, 'index') === w.top(w.leader()).index,
         w.last(`${it} append`) < w.last(`${it} syncDone`, /wal/, answer),
@@ -503,7 +504,7 @@ const replication: Sentences[] = [
     ],
   },
   {
-    'The cut heals.': (w) => w.is(w.at, 'fault', heal),
+    'The partition heals.': (w) => w.is(w.at, 'fault', heal),
     'The follower lacks the entries of the last 0.7 s.': (w) => [
       w.ms(w.last('fault', cut), w.at) === 700,
       w.top(wasAway(w)).index === w.top(w.leader(), w.last('fault', cut)).index,
@@ -511,7 +512,7 @@ const replication: Sentences[] = [
     ],
     '{} refuses what does not follow its last entry, and says where its log ends.': (w, it) =>
       w.during(`${it} send MsgAppResp reject=1 hint=${w.top(it).index}`),
-    'The leader sends from there: {} after the cut healed it has what it missed.': (w, time) => [
+    'The leader sends from there: {} after the partition healed it has what it missed.': (w, time) => [
       w.during(`send MsgApp to=${wasAway(w)} index=${w.top(wasAway(w)).index}`),
       w.time() === time,
       w.having(w.top(w.leader()), w.shown).length === 3,
@@ -528,7 +529,7 @@ const acknowledged = (w: Witness, name: string): number =>
 
 const fsync: Sentences[] = [
   {
-    'The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk.':
+    'The program has an injected bug (respond-before-fsync): members answer as soon as they have written, without waiting for the disk.':
       (w) => hasBug(w, 'respond-before-fsync'),
     'The disk of {} now takes at least 0.1 s for every fsync.': (w, slow) =>
       w
@@ -536,56 +537,56 @@ const fsync: Sentences[] = [
         .map((each) => w.ms(w.run.trace.causes[each], each) >= 100),
     'At once.': (w) => [
       w.is(w.shown, 'send MsgAppResp reject=0'),
-      w.ms(w.last(`${w.who(w.shown)} deliver MsgApp`, undefined, w.shown)) === 0,
+      w.ms(w.last(`${w.laneName(w.shown)} deliver MsgApp`, undefined, w.shown)) === 0,
     ],
     'What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back.':
-      (w) => [w.during(`${w.who(w.shown)} write`, /wal/), !w.during(`${w.who(w.shown)} syncDone`)],
+      (w) => [w.during(`${w.laneName(w.shown)} write`, /wal/), !w.during(`${w.laneName(w.shown)} syncDone`)],
     '(The inspector shows what a crash now would lose.)': general,
   },
   {
     '{} loses power.': (w, it) => w.is(w.at, `${it} crash drop`),
-    'It had acknowledged the entries up to {}.': (w, index) => acknowledged(w, w.who(w.at)) === number(index),
-    'Its log has {} entries.': (w, entries) => w.is(w.shown, `${w.who(w.at)} recovered entries=${entries}`),
+    'It had acknowledged the entries up to {}.': (w, index) => acknowledged(w, w.laneName(w.at)) === number(index),
+    'Its log has {} entries.': (w, entries) => w.is(w.shown, `${w.laneName(w.at)} recovered entries=${entries}`),
     'It had said {}: everything between is forgotten, by a member that the leader relied on.': (w, index) => [
-      acknowledged(w, w.who(w.at)) === number(index),
-      w.top(w.who(w.at), w.shown).index < number(index),
-      w.before(`${w.leader()} deliver MsgAppResp from=${w.who(w.at)}`),
+      acknowledged(w, w.laneName(w.at)) === number(index),
+      w.top(w.laneName(w.at), w.shown).index < number(index),
+      w.before(`${w.leader()} deliver MsgAppResp from=${w.laneName(w.at)}`),
     ],
   },
   {
     'The leader remembers what that member had acknowledged, and goes on from there.': (w) =>
-      w.arg(w.last(`send MsgHeartbeat to=${w.who(w.at)}`, undefined, w.shown), 'commit') ===
-      acknowledged(w, w.who(w.at)),
-    'It stops itself, rightly: this can’t be if every member keeps its promises.': (w) => [
-      w.is(w.shown, `${w.who(w.at)} failed`),
-      w.ms(w.next(`${w.who(w.at)} deliver MsgHeartbeat`)) === 0,
+      w.arg(w.last(`send MsgHeartbeat to=${w.laneName(w.at)}`, undefined, w.shown), 'commit') ===
+      acknowledged(w, w.laneName(w.at)),
+    'It stops itself, rightly: this can’t be if every member keeps what it acknowledged.': (w) => [
+      w.is(w.shown, `${w.laneName(w.at)} failed`),
+      w.ms(w.next(`${w.laneName(w.at)} deliver MsgHeartbeat`)) === 0,
     ],
     'Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.':
       general,
   },
   {
-    'The same story, without the mistake: answers leave only with the end of the fsync.': (w) => [
-      ...isSameStory(w, 'respond-before-fsync'),
-      w.ms(w.last(`${w.who(w.at)} syncDone`, /wal/), w.last(`${w.who(w.at)} send MsgAppResp`)) === 0,
+    'The same scenario, without the bug: answers leave only with the end of the fsync.': (w) => [
+      ...isSameScenario(w, 'respond-before-fsync'),
+      w.ms(w.last(`${w.laneName(w.at)} syncDone`, /wal/), w.last(`${w.laneName(w.at)} send MsgAppResp`)) === 0,
     ],
     '{} was slow, but it had acknowledged the entries up to {}.': (w, it, index) => [
       w.before('fault', new RegExp(`"disk","member":${it.slice(1)},`)),
       acknowledged(w, it) === number(index),
     ],
-    'It has {} entries, no less than it had promised, and gets the others from the leader.': (w, entries) => [
+    'It has {} entries, no less than it had acknowledged, and gets the others from the leader.': (w, entries) => [
       w.is(w.shown, `recovered entries=${entries}`),
-      number(entries) >= acknowledged(w, w.who(w.at)),
-      w.after(`${w.who(w.at)} append firstIndex=${number(entries) + 1}`),
+      number(entries) >= acknowledged(w, w.laneName(w.at)),
+      w.after(`${w.laneName(w.at)} append firstIndex=${number(entries) + 1}`),
     ],
     'The power took what nobody had been told of.': (w) => [
-      w.top(w.who(w.at)).index > w.arg(w.shown, 'entries'),
+      w.top(w.laneName(w.at)).index > w.arg(w.shown, 'entries'),
       passed(w),
     ],
     '(Down for {}.)': (w, time) => w.time() === time,
   },
   {
     'Written is not durable.': general,
-    'An acknowledgement is a promise about the disk, and must come after it.': general,
+    'An acknowledgement is a guarantee about the disk, and must come after it.': general,
   },
 ];
 
@@ -597,7 +598,7 @@ const oldEntry = (w: Witness): { index: number; term: number } => {
   );
   return { index: index + 1, term: 2 };
 };
-const firstTwo = (w: Witness): string => w.cutOff(w.next('fault', /"cut"(?!.*only)/, -1));
+const firstTwo = (w: Witness): string => w.cutOff(w.next('fault', /"partition"(?!.*only)/, -1));
 
 const figure8: Sentences[] = [
   {
@@ -613,7 +614,7 @@ const figure8: Sentences[] = [
     ],
     'Now the two are cut off from the other three, who will soon miss their leader.': (w) => [
       w.cutOff(w.shown) === w.having(oldEntry(w), w.shown).join(' '),
-      !w.cutOff(w.shown).includes(w.who(w.next('role candidate'))),
+      !w.cutOff(w.shown).includes(w.laneName(w.next('role candidate'))),
     ],
   },
   {
@@ -623,7 +624,7 @@ const figure8: Sentences[] = [
       w.before(`send MsgVoteResp term=${own} to=${it} reject=0`) === 2,
     ],
     'It appends an entry of its own, at the very index where the others have one of term 2.': (w) =>
-      w.having({ index: oldEntry(w).index, term: w.arg(w.at, 'term') }, w.shown).includes(w.who(w.at)),
+      w.having({ index: oldEntry(w).index, term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
     'It was.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
     'But before its entry reaches anybody, {} is cut off, and the others are joined again.': (w, it) => [
       w.cutOff(w.shown) === it,
@@ -633,12 +634,12 @@ const figure8: Sentences[] = [
   {
     '{} leads term {}.': (w, it, own) => w.is(w.at, `${it} role leader term=${own}`),
     'It has the entries of term 2 and sends them on.': (w) => [
-      w.having(oldEntry(w)).includes(w.who(w.at)),
-      w.during(`${w.who(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
+      w.having(oldEntry(w)).includes(w.laneName(w.at)),
+      w.during(`${w.laneName(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
     ],
     'Soon the first of them stands on four of five.': (w) => w.having(oldEntry(w), w.shown).length === 4,
     'A majority has an entry of term 2.': (w) => w.having(oldEntry(w), w.shown).length >= 3,
-    'This program has a mistake (bug commit-earlier-term): it counts any entry.': (w) =>
+    'This program has an injected bug (commit-earlier-term): it counts any entry.': (w) =>
       hasBug(w, 'commit-earlier-term'),
     '{} commits up to {}, an entry of term 2, and applies it.': (w, it, index) => [
       w.is(w.shown, `${it} commit index=${index}`),
@@ -649,14 +650,14 @@ const figure8: Sentences[] = [
   {
     'The first two are cut off once more, and {} is back.': (w, it) => [
       w.cutOff() === firstTwo(w),
-      w.who(w.at) === it,
+      w.laneName(w.at) === it,
       w.before(`${it} role leader`) === 2,
     ],
     'Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term {}.':
       (w, own) => {
-        const votes = w.all(`vote term=${own} votedFor=${w.who(w.at)}`);
+        const votes = w.all(`vote term=${own} votedFor=${w.laneName(w.at)}`);
         return [
-          votes.map((each) => w.top(w.who(each), each).term).join() === '5,2,2',
+          votes.map((each) => w.top(w.laneName(each), each).term).join() === '5,2,2',
           w.is(w.at, `role leader term=${own}`),
         ];
       },
@@ -669,7 +670,7 @@ const figure8: Sentences[] = [
       ),
   },
   {
-    'The same story with the right rule.': (w) => isSameStory(w, 'commit-earlier-term'),
+    'The same scenario with the right rule.': (w) => isSameScenario(w, 'commit-earlier-term'),
     '{} leads term {} and sends on the entries of term 2.': (w, it, own) => [
       w.is(w.at, `${it} role leader term=${own}`),
       w.having(oldEntry(w), w.shown).length > w.having(oldEntry(w)).length,
@@ -679,8 +680,8 @@ const figure8: Sentences[] = [
       own,
     ) => w.having({ index: w.arg(w.shown, 'index'), term: number(own) }, w.shown).length >= 3,
     'With it everything before is committed, at {}.': (w, index) => [
-      w.is(w.shown, `${w.who(w.at)} commit index=${index}`),
-      w.state(w.who(w.at)).commit < oldEntry(w).index,
+      w.is(w.shown, `${w.laneName(w.at)} commit index=${index}`),
+      w.state(w.laneName(w.at)).commit < oldEntry(w).index,
     ],
     'That is why a new leader appends an empty entry first.': general,
   },
@@ -741,13 +742,13 @@ const snapshot: Sentences[] = [
       ),
     ],
     'First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.':
-      (w) => w.next(`${w.who(w.at)} syncDone`, /snap/) < w.next(`${w.who(w.at)} write`, /wal/),
+      (w) => w.next(`${w.laneName(w.at)} syncDone`, /snap/) < w.next(`${w.laneName(w.at)} write`, /wal/),
   },
   {
     'Meanwhile the leader has gone on writing.': (w) =>
       w.top(w.leader()).index > w.arg(w.last('snapshotInstalled'), 'index'),
     'As appends: those entries are still there.': (w) => [
-      w.ms(w.last(`${w.who(w.at)} deliver MsgApp`), w.at) === 0,
+      w.ms(w.last(`${w.laneName(w.at)} deliver MsgApp`), w.at) === 0,
       w.all('send MsgSnap').length === 1,
     ],
     '{} applies entry {} and is a follower like any other.': (w, it, index) => [
@@ -758,12 +759,12 @@ const snapshot: Sentences[] = [
   { 'A snapshot is a log that was cut short: the state instead of the way to it.': general },
 ];
 
-const asks = (w: Witness, request: string, name: string): boolean =>
+const isRequested = (w: Witness, request: string, name: string): boolean =>
   w.is(w.at, 'fault', new RegExp(`"${request}","member":${name.slice(1)}\\b`));
 
 const membership: Sentences[] = [
   {
-    'Three members; {} is to join.': (w, it) => [w.before('boot') === 3, asks(w, 'addLearner', it)],
+    'Three members; {} is to join.': (w, it) => [w.before('boot') === 3, isRequested(w, 'addLearner', it)],
     'It is added as a learner: it gets the log, but has no vote.': (w) => [
       w.during('log', /voters=\(1 2 3\) learners=\(4\)/),
       w.during('n4 append'),
@@ -779,7 +780,7 @@ const membership: Sentences[] = [
     ],
   },
   {
-    'Now {} is to be promoted.': (w, it) => asks(w, 'promoteMember', it),
+    'Now {} is to be promoted.': (w, it) => isRequested(w, 'promoteMember', it),
     'When it has caught up.': (w) => w.top('n4').index >= w.state(w.leader()).commit,
     'The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three.':
       (w) => [w.during('n4 append'), w.ms(w.next('n4 log', /voters=\(1 2 3 4\)/)) === 0],
@@ -788,7 +789,7 @@ const membership: Sentences[] = [
   },
   {
     'Somebody asks to remove {}, and that is the leader itself, of term {}.': (w, it, own) => [
-      asks(w, 'removeMember', it),
+      isRequested(w, 'removeMember', it),
       w.leader() === it,
       w.term(it) === number(own),
     ],
@@ -805,7 +806,7 @@ const membership: Sentences[] = [
       ],
   },
   {
-    'A change of the members is an entry of the log.': general,
+    'A membership change is an entry of the log.': general,
     'One at a time, and learners first.': general,
   },
 ];
@@ -814,20 +815,20 @@ const membership: Sentences[] = [
 
 const readIndex: Sentences[] = [
   {
-    'The program has a mistake here (bug local-reads): a member answers a read from its own state.': (w) => [
+    'The program has an injected bug (local-reads): a member answers a read from its own state.': (w) => [
       hasBug(w, 'local-reads'),
       !w.before('send MsgReadIndex'),
     ],
     'Three clients write x, three read it.': (w) =>
       [/^put x /, /^get x /].map(
-        (words) => kinds(w.all('invoke', words, -1, w.at).map((each) => w.who(each))) === 3,
+        (words) => kinds(w.all('invoke', words, -1, w.at).map((each) => w.laneName(each))) === 3,
       ),
     'Now a follower is cut off from the other members, but not from its clients.': (w) => [
       w.role(w.cutOff()) === 'follower',
       w.during(`${w.cutOff()} requestDeliver`),
     ],
     'A client asks it for x.': (w) => w.during(`invoke via=${w.cutOff()}`, /^get x /),
-    'get x = {}, {} after the cut, as quick as always.': (w, value, time) => [
+    'get x = {}, {} after the partition, as quick as always.': (w, value, time) => [
       w.text(w.shown) === `get x -> = ${value}`,
       w.via(w.shown) === w.cutOff(),
       w.time() === time,
@@ -849,7 +850,7 @@ const readIndex: Sentences[] = [
       (w) => w.last('return ok', put) < (w.run.trace.causes[w.last('return', get)] as number),
   },
   {
-    'The same story without the mistake.': (w) => isSameStory(w, 'local-reads'),
+    'The same scenario without the bug.': (w) => isSameScenario(w, 'local-reads'),
     '{} has been asked for x, and asks the leader: up to which index must I have applied to answer this?': (
       w,
       it,
@@ -861,7 +862,7 @@ const readIndex: Sentences[] = [
       ],
     'That takes {}, and adds nothing to the log.': (w, time) => [w.time() === time, !w.during('append')],
     'Then the member waits until it has applied that far, and answers.': (w) =>
-      w.state(w.who(w.at), w.next(`${w.who(w.at)} responseSend`)).applied >=
+      w.state(w.laneName(w.at), w.next(`${w.laneName(w.at)} responseSend`)).applied >=
       w.arg(w.next('send MsgReadIndexResp'), 'index'),
   },
   {
@@ -877,7 +878,7 @@ const readIndex: Sentences[] = [
     'This is what “consistent” costs in a partition, and etcd pays this price.': general,
     'Whoever wants the quick old answer can ask for it (serializable).': general,
   },
-  { 'A read is a question to the cluster, not to a member.': general },
+  { 'A linearizable read must involve a quorum, not just one member.': general },
 ];
 
 const renew = /^renew lease/;
@@ -899,7 +900,7 @@ const lease: Sentences[] = [
       w.before('c2 watched', /"key":"lock"/),
       !w.before('c2 invoke'),
     ],
-    'The leader counts.': (w) => [w.who(w.next('append')) === w.leader(), !w.during('send MsgProp')],
+    'The leader counts.': (w) => [w.laneName(w.next('append')) === w.leader(), !w.during('send MsgProp')],
     '{} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.':
       (w, time) => [
         w.time(w.last('return ok', renew, w.end)) === time,
@@ -916,13 +917,13 @@ const lease: Sentences[] = [
       w.last('c1 responseDeliver') < w.last('fault', cut),
     ],
     'Silence is an answer.': general,
-    'Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works beside the next holder.':
+    'Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works at the same time as the next holder.':
       (w) => w.is(w.last('c1 return', renew, w.shown), 'return unknown'),
     'What is written under a lock should name the lock’s revision, so that late writes can be refused.':
       general,
   },
   {
-    'A lease is a promise with a clock on both sides: the holder must stop before the giver takes back.':
+    'A lease is a guarantee with a clock on both sides: the holder must stop before the giver takes back.':
       general,
   },
 ];
@@ -973,12 +974,12 @@ const quota: Sentences[] = [
     ],
     'Deleting adds a revision that says so.': (w) =>
       w.arg(w.next('return'), 'revision') === w.state(w.leader()).revision + 1,
-    'Compacting throws the old revisions away, which leaves free pages in the file; defragmenting writes the file anew without them, on one member after the other, while that one does nothing else.':
+    'Compacting throws the old revisions away, which leaves free pages in the file; defragmenting rewrites the file without them, on one member after the other, while that one does nothing else.':
       (w) => [
         w.next('return ok', /^compact/) < w.next('invoke', /^defragment/),
         w
           .all('rename', undefined, w.at, w.shown)
-          .map((each) => w.who(each))
+          .map((each) => w.laneName(each))
           .join() === w.members.join(),
       ],
   },
@@ -1009,11 +1010,14 @@ const quota: Sentences[] = [
 // --- watches
 
 const [events, resumed] = [/"events"/, /"resumed"/];
-const lastHeard = (w: Witness): number => w.arg(w.last('c2 watched', events), 'revision');
-const heardOf = (w: Witness, after: number, last: number): number =>
+const lastReceived = (w: Witness): number => w.arg(w.last('c2 watched', events), 'revision');
+const receivedCount = (w: Witness, after: number, last: number): number =>
   w.all('c2 watched', events, after, last).reduce((sum, each) => sum + w.arg(each, 'count'), 0);
 
-/** A trace does not say which member serves a stream. It is the one at whose end the stream breaks. */
+/**
+ * A trace does not record which member serves a stream, so the checks infer it from the crash that breaks the
+ * stream.
+ */
 const watch: Sentences[] = [
   {
     'c1 writes, c2 watches.': (w) => [
@@ -1025,8 +1029,8 @@ const watch: Sentences[] = [
       w,
       revision,
     ) => [
-      lastHeard(w) === number(revision),
-      heardOf(w, -1, w.at) === number(revision) - 1,
+      lastReceived(w) === number(revision),
+      receivedCount(w, -1, w.at) === number(revision) - 1,
       kinds(w.all(`apply revision=${revision}`).map((each) => w.arg(each, 'index'))) === 1,
     ],
     'One number.': general,
@@ -1037,7 +1041,7 @@ const watch: Sentences[] = [
   },
   {
     'c2 has its stream with {}.': (w, it) => [
-      w.who(w.at) === it,
+      w.laneName(w.at) === it,
       !w.before('c2 watched', resumed),
       w.during('c2 watched', resumed),
     ],
@@ -1047,13 +1051,13 @@ const watch: Sentences[] = [
     'Only {} after the crash c2 has a new stream with another member, from the revision after the last one.':
       (w, time) => [
         w.time() === time,
-        w.is(w.shown, `c2 watched revision=${lastHeard(w) + 1}`, resumed),
-        w.role(w.who(w.at), w.next('c2 watched', events)) === 'down',
+        w.is(w.shown, `c2 watched revision=${lastReceived(w) + 1}`, resumed),
+        w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
       ],
   },
   {
     'Now c2 listens to {}.': (w, it) => [
-      w.who(w.at) === it,
+      w.laneName(w.at) === it,
       w.ms(w.last('c2 watched', events), w.at) < 200,
       w.during('c2 watched', resumed),
     ],
@@ -1061,7 +1065,7 @@ const watch: Sentences[] = [
       w.is(w.last('fault'), 'fault', /"crash".*"drop"\}/),
     'The other two elect a new leader, and c1 writes on.': (w) => [
       w.during('role leader') === 1,
-      w.leader(w.shown) !== w.who(w.at),
+      w.leader(w.shown) !== w.laneName(w.at),
       w.during('c1 return ok', put),
     ],
     'Nothing comes any more, until its library gives the connection up after 2 s.': (w) => [
@@ -1074,11 +1078,11 @@ const watch: Sentences[] = [
     ],
   },
   {
-    'Meanwhile c1 has written more.': (w) => w.arg(w.last('c1 return ok', put), 'revision') > lastHeard(w),
+    'Meanwhile c1 has written more.': (w) => w.arg(w.last('c1 return ok', put), 'revision') > lastReceived(w),
     'A member knows nothing of the watches that another one had.': general,
     '{} changes at once, up to revision {}.': (w, count, revision) => [
       w.is(w.shown, `c2 watched count=${count} revision=${revision}`),
-      lastHeard(w) + number(count) === number(revision),
+      lastReceived(w) + number(count) === number(revision),
     ],
     'Every member has every revision until it is compacted, so it does not matter where one asks.': general,
     'Had somebody compacted them away, c2 would be told so, instead of missing them silently.': general,
@@ -1090,35 +1094,35 @@ const watch: Sentences[] = [
 
 const noted = (w: Witness, event: number, field: string): number =>
   Number(new RegExp(`"${field}":(\\d+)`).exec(w.text(event))?.[1]);
-const [slowHears, slowAsks] = [/^c6 v2-watch-heard/, /^c6 v2-watch-asked/];
+const [slowReceives, slowRequests] = [/^c6 v2-watch-event/, /^c6 v2-watch-request/];
 
 const v2Watch: Sentences[] = [
   {
     'c6 runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after.':
       (w) => [
-        w.is(w.last('note', slowAsks), 'note', /"key":"\/d\/x".*"stream":false/),
-        noted(w, w.last('note', slowAsks), 'waitIndex') ===
-          noted(w, w.last('note', slowHears, w.at - 1), 'index') + 1,
+        w.is(w.last('note', slowRequests), 'note', /"key":"\/d\/x".*"stream":false/),
+        noted(w, w.last('note', slowRequests), 'waitIndex') ===
+          noted(w, w.last('note', slowReceives, w.at - 1), 'index') + 1,
       ],
     'It has just heard of change {}, and that keeps it busy for eleven seconds.': (w, index) => [
-      w.is(w.at, 'note', slowHears),
+      w.is(w.at, 'note', slowReceives),
       noted(w, w.at, 'index') === number(index),
-      w.ms(w.at, w.next('note', slowAsks)) === 11_000,
+      w.ms(w.at, w.next('note', slowRequests)) === 11_000,
     ],
     'The others go on writing.': (w) => w.during('commit'),
     'A ring of 1,000 changes.': general,
     '{} later c4, which listens all the time, hears of change {}.': (w, time, index) => [
       w.time() === time,
-      w.is(w.shown, 'note', /^c4 v2-watch-heard/),
+      w.is(w.shown, 'note', /^c4 v2-watch-event/),
       noted(w, w.shown, 'index') === number(index),
     ],
     'It has taken the place of the one that c6 needs next, however much disk there is.': (w) =>
-      noted(w, w.shown, 'index') === noted(w, w.next('note', slowAsks), 'waitIndex') + 1000,
+      noted(w, w.shown, 'index') === noted(w, w.next('note', slowRequests), 'waitIndex') + 1000,
   },
   {
     'c6 has done its work and asks for the change after the last one that it heard of.': (w) => [
-      w.is(w.shown, 'note', slowAsks),
-      noted(w, w.shown, 'waitIndex') === noted(w, w.last('note', slowHears), 'index') + 1,
+      w.is(w.shown, 'note', slowRequests),
+      noted(w, w.shown, 'waitIndex') === noted(w, w.last('note', slowReceives), 'index') + 1,
     ],
     'Error 401: “the event in requested index is outdated and cleared”.': (w) =>
       noted(w, w.shown, 'refused') === 401,
@@ -1135,30 +1139,30 @@ const v2Watch: Sentences[] = [
         noted(w, w.shown, 'waitIndex') === noted(w, w.at, 'etcdIndex') + 1,
       ],
     'Its next watch begins at {}.': (w, index) =>
-      noted(w, w.next('note', slowAsks), 'waitIndex') === number(index),
+      noted(w, w.next('note', slowRequests), 'waitIndex') === number(index),
     'While it was away /d/x changed {} times that c4 has heard of.': (w, times) =>
       w
-        .all('note', /^c4 v2-watch-heard.*?"node":\{"key":"\/d\/x"/)
+        .all('note', /^c4 v2-watch-event.*?"node":\{"key":"\/d\/x"/)
         .filter((each) =>
           within(noted(w, each, 'index'), noted(w, w.at, 'waitIndex'), noted(w, w.at, 'etcdIndex')),
         ).length === number(times),
     'c6 will not hear of one.': (w) =>
-      w.all('note', slowHears, w.at).every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
+      w.all('note', slowReceives, w.at).every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
   },
   {
     'Another run, another API.': (w) => w.all('note', /v2-watch/).length === 0,
     'c1 makes 1,200 changes by v3, c2 watches them and was cut off early.': (w) => [
       w.before('c1 return ok', /^txn/) * 20 === 1200,
       wasAway(w) === 'c2',
-      within(heardOf(w, -1, w.at), 1, 199),
+      within(receivedCount(w, -1, w.at), 1, 199),
     ],
     'Now it can reach the members again, and has missed more than 1,000 changes, too.': (w) => [
       w.is(w.at, 'fault', heal),
-      1200 - heardOf(w, -1, w.at) > 1000,
+      1200 - receivedCount(w, -1, w.at) > 1000,
     ],
     '{} events, from the revision after the last one that it heard of.': (w, count) => [
-      heardOf(w, w.at, w.shown) === number(count),
-      /@(\d+)/.exec(w.text(w.shown))?.[1] === String(lastHeard(w) + 1),
+      receivedCount(w, w.at, w.shown) === number(count),
+      /@(\d+)/.exec(w.text(w.shown))?.[1] === String(lastReceived(w) + 1),
     ],
     'A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.':
       general,
@@ -1183,7 +1187,7 @@ const redis: Sentences[] = [
     'etcd says yes only when a majority has the write on its disks.': general,
     'No majority can be reached from here, so c1 waits in vain.': (w) => [
       !w.during(`deliver from=${w.leader()}`),
-      w.during('c1 return unknown', /no answer/),
+      w.during('c1 return unknown', /no response/),
     ],
   },
   {
@@ -1197,13 +1201,13 @@ const redis: Sentences[] = [
       w.inRole('leader').length === 2,
       !wasAway(w).includes(w.leader()),
     ],
-    'Now the cut is mended, and a little later c2 reads x.': (w) => [
+    'Now the partition heals, and a little later c2 reads x.': (w) => [
       w.is(w.at, 'fault', heal),
       w.during('c2 invoke', /"get", "x"/),
     ],
     'The old primary becomes a replica and takes a whole copy from the new one.': (w) => [
       w.during(`${wasAway(w).slice(0, 2)} role follower`),
-      w.during(`${wasAway(w).slice(0, 2)} log`, new RegExp(`whole copy from ${w.leader()}`)),
+      w.during(`${wasAway(w).slice(0, 2)} log`, new RegExp(`full resync from ${w.leader()}`)),
     ],
     'x is gone, though c1 was told that it is stored.': (w) => [
       w.before('note', /^c1 stored true/),
@@ -1230,7 +1234,7 @@ const zookeeper: Sentences[] = [
   {
     'A majority has x, and c1 has been told so.': (w) => [
       w.before('c1 return ok', /create.*\/x/),
-      kinds(w.all('syncDone', undefined, w.last('c1 invoke'), w.at).map((each) => w.who(each))) === 2,
+      kinds(w.all('syncDone', undefined, w.last('c1 invoke'), w.at).map((each) => w.laneName(each))) === 2,
     ],
     'But what the leader sends to the server of c2 is held up on its way.': (w) =>
       isHeldUp(w, w.via(w.next('c2 invoke'))),
@@ -1340,22 +1344,22 @@ const gossip: Sentences[] = [
     ) => [
       w.is(w.shown, `${it} log`, /is suspect/),
       w.time() === time,
-      kinds(w.all(`send ping to=${w.who(w.at)}`, undefined, w.at, w.shown).map((each) => w.who(each))) > 1,
-      w.after('log', new RegExp(`is suspect, says ${it}`)) > 1,
+      kinds(w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each))) > 1,
+      w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
     ],
   },
   {
     'A machine that is only slow would hear of the suspicion and answer: “I am alive.”': general,
     'This one can’t.': (w) => [
-      w.role(w.who(w.last('crash')), w.shown) === 'down',
+      w.role(w.laneName(w.last('crash')), w.shown) === 'down',
       !w.during('log', /is alive/),
     ],
     '{} does, {} later.': (w, it, time) => [
-      w.is(w.shown, `${it} log`, new RegExp(`is dead, says ${it}`)),
+      w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
     ],
     'Nobody votes, so this works without a majority.': (w) => w.all('vote').length === 0,
-    'For the same reason two halves of a cut network each take the other for dead.': general,
+    'For the same reason two halves of a partitioned network each take the other for dead.': general,
   },
   {
     'The second cluster is etcd.': isEtcd,
@@ -1365,7 +1369,7 @@ const gossip: Sentences[] = [
     },
     '{} later the leader still sends it heartbeats.': (w, time) => [
       w.time() === time,
-      w.is(w.shown, `${w.leader(w.shown)} send MsgHeartbeat to=${w.who(w.at)}`),
+      w.is(w.shown, `${w.leader(w.shown)} send MsgHeartbeat to=${w.laneName(w.at)}`),
     ],
     'It stays a member, and counts for the size of a majority, until somebody removes it.': (w) =>
       !w.during('log', /switched to configuration/),
@@ -1376,7 +1380,7 @@ const gossip: Sentences[] = [
   },
 ];
 
-/** By the lessons' ids. */
+/** By lesson id. */
 export const sentences: Readonly<Record<string, readonly Sentences[]>> = {
   agree,
   'one-dies': oneDies,

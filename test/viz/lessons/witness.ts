@@ -1,11 +1,14 @@
 /**
- * What a run shows around a step of a lesson, asked in few words. An event is described by its kind, and by what else must be true of it:
+ * Queries the run around a lesson's step. A query lists an event kind and further conditions:
  *
- *     'n1 send MsgApp to=n3'         its lane, a message's type, any argument; machines by their names
+ *     'n1 send MsgApp to=n3'         a lane, a message type and arguments, with machines by name
  *     'role leader term=3'           a role
- *     'c1 invoke ok via=n2', /^put/  how an operation ended, whom it asked first; the pattern is held to "words -> result", or to an event's text
+ *     'c1 invoke ok via=n2', /^put/  an operation's status and the first member that it was sent to
+ *
+ * The optional pattern is matched against "request -> result" for operations, and otherwise against the
+ * event's text.
  */
-import { durationText } from '../../../sim/faults/fault.ts';
+import { formatShortDuration } from '../../../sim/faults/fault.ts';
 import { argumentNames, Kind, type KindName, kindSchemas, roleNames } from '../../../sim/trace/kinds.ts';
 import { copyAt } from '../../../viz/drawing/ring.ts';
 import * as lesson from '../../../viz/lessons/lesson.ts';
@@ -20,7 +23,7 @@ interface Cut {
 
 export class Witness {
   readonly run: RunModel;
-  /** The event that the step waits for, the one that answers, and the last of the run. */
+  /** The step's awaited event, its revealed event, and the run's last event. */
   readonly at: number;
   readonly shown: number;
   readonly end: number;
@@ -33,7 +36,7 @@ export class Witness {
     this.members = run.machines.map(({ name }) => name);
   }
 
-  /** Another run of the lesson, at the first such event. */
+  /** Returns a witness for another of the lesson's runs, positioned at its first matching event. */
   other(number: number, words: string, text?: RegExp): Witness {
     const scene = { run: this.runs[number] as RunModel, at: -1, shown: -1, runs: this.runs };
     const at = new Witness(scene).next(words, text);
@@ -46,21 +49,24 @@ export class Witness {
     return this.all(words, text, event - 1, event).length === 1;
   }
 
-  /** After one event, up to another. */
+  /** Returns the matching events in the range (after, last]. */
   all(words: string, text?: RegExp, after = -1, last = this.end): number[] {
     const wanted = words.split(' ');
     const kind = wanted.find((word): word is KindName => word in Kind);
-    if (kind === undefined) throw new Error(`"${words}" names no kind of event`);
+    if (kind === undefined) throw new Error(`the query "${words}" names no event kind`);
     const found: number[] = [];
     for (let event = after + 1; event <= last; event++) {
       if (this.run.trace.kinds[event] !== Kind[kind] || text?.test(this.text(event)) === false) continue;
-      const own = this.wordsOf(event, kind);
+      const own = this.termsOf(event, kind);
       if (wanted.every((word) => own.includes(word))) found.push(event);
     }
     return found;
   }
 
-  /** How many there are up to the question; from there to the answer; after the question at all. */
+  /**
+   * `before`, `during` and `after` count matches up to the question, between question and answer, and after
+   * the question.
+   */
   before(words: string, text?: RegExp): number {
     return this.all(words, text, -1, this.at).length;
   }
@@ -81,8 +87,8 @@ export class Witness {
     return there(this.all(words, text, -1, last).at(-1), words);
   }
 
-  who(event: number): string {
-    return lesson.who(this.run, event);
+  laneName(event: number): string {
+    return lesson.laneNameAt(this.run, event);
   }
 
   arg(event: number, name: string): number {
@@ -93,12 +99,12 @@ export class Witness {
     const { name, args } = this.schemaOf(event);
     const operation =
       name === 'invoke' || name === 'return' ? lesson.operationOf(this.run, event) : undefined;
-    if (operation !== undefined) return `${operation.words} -> ${operation.result}`;
+    if (operation !== undefined) return `${operation.label} -> ${operation.result}`;
     const position = args.findIndex((each) => each === 'text' || each === 'file');
     return position < 0 ? '' : this.run.trace.text(event, position);
   }
 
-  /** Whom an operation turned to first. */
+  /** Returns the member that an operation was first sent to. */
   via(event: number): string {
     const invoke = lesson.operationOf(this.run, event)?.invokeEvent ?? event;
     const isIt = (run: RunModel, each: number): boolean =>
@@ -111,18 +117,18 @@ export class Witness {
     return (lesson.nsOf(this.run, last) - lesson.nsOf(this.run, first)) / 1e6;
   }
 
-  /** "1.2 s". */
+  /** Formats the time between two events, such as "1.2 s". */
   time(first = this.at, last = this.shown): string {
-    return durationText(lesson.nsOf(this.run, last) - lesson.nsOf(this.run, first));
+    return formatShortDuration(lesson.nsOf(this.run, last) - lesson.nsOf(this.run, first));
   }
 
-  // --- how things stand right after an event
+  // --- State right after an event
 
   leader(event = this.at): string {
     return lesson.nameOf(this.run, lesson.leaderAt(this.run, event));
   }
 
-  /** Or 'down', or 'paused'. */
+  /** Returns a member's role, or 'down', 'paused' or 'off'. */
   role(name: string, event = this.at): string {
     const { gap, role } = this.state(name, event);
     return gap?.kind ?? (role === undefined ? 'off' : (roleNames[role.role] ?? ''));
@@ -140,7 +146,7 @@ export class Witness {
     return lesson.stateOf(this.run, this.laneOf(name), event);
   }
 
-  /** Its newest entry. */
+  /** Returns a member's last log entry. */
   top(name: string, event = this.at): { readonly index: number; readonly term: number } {
     return raftLogAt(this.run, this.laneOf(name), event, 1)[0] ?? { index: 0, term: 0 };
   }
@@ -154,14 +160,17 @@ export class Witness {
     );
   }
 
-  /** The members whose copy of x is this. */
-  saying(value: number, event = this.at): string[] {
+  /** The members whose copy of x equals `value`. */
+  holding(value: number, event = this.at): string[] {
     return this.members.filter((name) => copyAt(this.run, this.laneOf(name), event) === `x = ${value}`);
   }
 
-  /** "n1 c1": who is cut off from all other members at the time of an event; '' if nobody is. */
+  /**
+   * Returns the smaller side of the partition at an event, such as "n1 c1", or '' if there is no complete
+   * partition.
+   */
   cutOff(event = this.at): string {
-    const last = this.all('fault', /"(?:cut|heal)"/).findLast((each) => this.ms(each, event) >= 0);
+    const last = this.all('fault', /"(?:partition|heal)"/).findLast((each) => this.ms(each, event) >= 0);
     if (last === undefined || /"heal"|"only"/.test(this.text(last))) return '';
     const { from, to } = JSON.parse(this.text(last)) as Cut;
     const isWhole = this.run.machines.every(({ id }) => from.includes(id) || to.includes(id));
@@ -177,7 +186,7 @@ export class Witness {
     return kindSchemas[this.run.trace.kinds[event] as number] as (typeof kindSchemas)[number];
   }
 
-  private wordsOf(event: number, kind: KindName): string[] {
+  private termsOf(event: number, kind: KindName): string[] {
     const words = this.schemaOf(event).args.map((name) => {
       const value = this.arg(event, name);
       if (name === 'type') return typeOf(value, this.run.messages.ownTypes).name;
@@ -188,11 +197,11 @@ export class Witness {
       const status = lesson.operationOf(this.run, event)?.status ?? -1;
       words.push(argumentNames['status']?.[status] ?? '', `via=${this.via(event)}`);
     }
-    return [kind, this.who(event), ...words];
+    return [kind, this.laneName(event), ...words];
   }
 }
 
 function there(found: number | undefined, what: string): number {
-  if (found === undefined) throw new Error(`the run has no "${what}" there`);
+  if (found === undefined) throw new Error(`the run has no "${what}" in that range`);
   return found;
 }

@@ -4,23 +4,23 @@ import { Atlas, type DamageKind, harmOfDamage } from '../../../sim/world/disk/fa
 
 const voters = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
-/** How many members, one after the other, may have the fault. */
+/** Returns how many members in a row the atlas allows to have this fault. */
 function allowed(count: number, kind: DamageKind): number {
   const atlas = new Atlas(voters(count), 'recoverable');
   return voters(count).filter((member) => atlas.damage(kind, [member])).length;
 }
 
-describe('the atlas', () => {
-  it('lets a minority of members fail so that they see it', () => {
+describe('the fault atlas', () => {
+  it('allows detectable damage on a minority of members', () => {
     expect([1, 2, 3, 4, 5, 6, 7].map((count) => allowed(count, 'bitRot'))).toEqual([0, 0, 1, 1, 2, 2, 3]);
     expect([1, 3, 5].map((count) => allowed(count, 'slow'))).toEqual([1, 3, 5]);
   });
 
-  it('lets members forget only where those who never knew and they are no quorum', () => {
+  it('allows forgetful members only while every quorum still has each committed entry', () => {
     expect([1, 2, 3, 4, 5, 6, 7].map((count) => allowed(count, 'wipe'))).toEqual([0, 0, 0, 1, 0, 1, 0]);
   });
 
-  it('counts members, not faults, and the worst of a member', () => {
+  it('counts members, not faults, each with its worst harm', () => {
     const atlas = new Atlas(voters(6), 'recoverable');
     expect(atlas.damage('bitRot', [2])).toBe(true);
     expect(atlas.damage('readError', [2])).toBe(true);
@@ -33,7 +33,7 @@ describe('the atlas', () => {
     expect(atlas.exceeded).toBe(false);
   });
 
-  it('never lets a state become wrong: no quorum helps a client that reads it', () => {
+  it('never allows undetected state corruption in recoverable mode', () => {
     expect([1, 3, 4, 6, 7].map((count) => allowed(count, 'stateRot'))).toEqual([0, 0, 0, 0, 0]);
     const atlas = new Atlas(voters(7), 'unrestricted');
     expect(atlas.damage('stateRot', [1])).toBe(true);
@@ -45,7 +45,7 @@ describe('the atlas', () => {
     expect(new Atlas(voters(5), 'recoverable').allows('swap', [1, 2])).toBe(true);
   });
 
-  it('frees the place of a member that was repaired or removed', () => {
+  it('stops counting a member that was repaired or removed', () => {
     const atlas = new Atlas(voters(3), 'recoverable');
     expect(atlas.damage('bitRot', [1])).toBe(true);
     expect(atlas.damage('bitRot', [2])).toBe(false);
@@ -58,7 +58,7 @@ describe('the atlas', () => {
     expect(atlas.exceeded).toBe(true);
   });
 
-  it('without restriction allows all, and says when nothing is promised any more', () => {
+  it('in unrestricted mode allows everything, and records that the limits were exceeded', () => {
     const atlas = new Atlas(voters(3), 'unrestricted');
     expect(atlas.damage('bitRot', [1])).toBe(true);
     expect(atlas.exceeded).toBe(false);
@@ -69,7 +69,7 @@ describe('the atlas', () => {
     expect(atlas.exceeded).toBe(true);
   });
 
-  it('never allows what loses an acknowledged entry: against all quorums of small clusters', () => {
+  it('never allows the loss of an acknowledged entry, for all quorums of small clusters', () => {
     const kinds = Object.keys(harmOfDamage) as DamageKind[];
     const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
     fc.assert(
@@ -83,7 +83,7 @@ describe('the atlas', () => {
         ).filter((members) => members.length === quorum);
         const up = (member: number) => harm.get(member) !== 'stops';
         expect(subsets.some((members) => members.every(up))).toBe(true);
-        // Whoever acknowledged it, and whoever votes: somebody among the voters still has the entry.
+        // For any acknowledging quorum and any voting quorum, some voter still has the entry.
         for (const acked of subsets) {
           const holders = acked.filter((member) => !harm.has(member));
           for (const voting of subsets.filter((members) => members.every(up))) {

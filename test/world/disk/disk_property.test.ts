@@ -28,7 +28,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** A file as the list of all it ever was, and the oldest of these that a crash may bring back. */
+/** Models a file as the list of all its versions, and the oldest version that a crash may restore. */
 class Model {
   states: Uint8Array[] = [new Uint8Array(0)];
   /** Index of the state that the last completed sync covered. */
@@ -60,7 +60,10 @@ class Model {
     this.durable = this.submitted.shift() ?? this.durable;
   }
 
-  /** Whether the bytes could be what a crash left: each one, and the size, from a state not older than the durable one. */
+  /**
+   * Whether a crash could leave these bytes. Each byte, and the size, must come from the durable version or a
+   * later one.
+   */
   allows(bytes: Uint8Array): boolean {
     const possible = this.states.slice(this.durable);
     const sizes = possible.map((state) => state.length);
@@ -75,7 +78,7 @@ class Model {
   }
 }
 
-it('leaves after a crash nothing older than the last sync, nothing that never was, and after keep all of it', () => {
+it('a crash leaves only data written since the last sync, and mode keep leaves all of it', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30, size: 'max' }), fc.nat(), (steps, seed) => {
       const bench = new DiskBench(`disk ${seed}`);

@@ -18,12 +18,15 @@ function written(): DiskBench {
   return bench;
 }
 
-/** Five standard deviations of a share: one test of three million would miss it by chance. */
+/**
+ * Expects a proportion within five standard deviations, which fails at random in about one of two million
+ * tests.
+ */
 function expectShare(hits: number, of: number, share: number): void {
   expect(Math.abs(hits / of - share)).toBeLessThan(5 * Math.sqrt((share * (1 - share)) / of));
 }
 
-it('syncs take their minimum and an exponential part with the mean', () => {
+it('sync latency is a minimum plus an exponential part', () => {
   const bench = written();
   let [least, sum, long] = [Infinity, 0, 0];
   for (let i = 0; i < draws; i++) {
@@ -37,13 +40,13 @@ it('syncs take their minimum and an exponential part with the mean', () => {
     bench.completeOne();
   }
   expect(least).toBeGreaterThanOrEqual(0);
-  // The table of exponentials has its mean to a hundredth.
+  // The exponential table's mean is accurate to 1 %.
   expect(sum / draws / 5000).toBeCloseTo(1, 1);
   expect(long / draws).toBeCloseTo(Math.exp(-2), 2);
 });
 
 it.runIf(isThorough)(
-  'write errors, flipped bits, misdirected sectors and stale reads come as often as told',
+  'write errors, bit rot, misdirected writes and stale reads occur at the configured rates',
   () => {
     const bench = written();
     const { faults } = bench.disk;
@@ -62,12 +65,12 @@ it.runIf(isThorough)(
     expectShare(found('write error'), draws, 0.03);
     expectShare(found('bit rot'), draws, 0.02);
     expectShare(found('stale read'), draws, 0.07);
-    // Of syncs that had something to write; one in eight goes where it belongs by chance.
+    // Only syncs with data count, and one in eight misdirected sectors lands in the right place anyway.
     expectShare(found('misdirected write'), draws - found('write error'), (0.05 * (sectors - 1)) / sectors);
   },
 );
 
-it('a power loss keeps all or loses all with a quarter each, else tears: a third of the files whole, else every sector by itself', () => {
+it('a random crash keeps 1/4, drops 1/4 and tears 1/2 of the time; tearing treats 1/3 of the files as a whole', () => {
   const random = new RandomStream('modes');
   const modes = { keep: 0, drop: 0, tear: 0, random: 0 };
   for (let i = 0; i < draws; i++) modes[drawMode(random)]++;
@@ -90,6 +93,6 @@ it('a power loss keeps all or loses all with a quarter each, else tears: a third
     both += Number(isKept[0] === true && isKept[1] === true);
   }
   for (const count of kept) expectShare(count, crashes, 0.5);
-  // Both of a file that is kept whole; of the others, independent of each other.
+  // Two sectors both survive if the file is kept whole, or otherwise independently.
   expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
 });

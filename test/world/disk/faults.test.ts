@@ -17,7 +17,7 @@ describe('latency', () => {
     expect(bench.completeAll().map(({ token }) => token)).toEqual(Array.from({ length: 50 }, (_, i) => i));
   });
 
-  it('can be that of one folder, whose syncs the others overtake', () => {
+  it('can apply to one folder, whose syncs are overtaken by others', () => {
     const bench = new DiskBench();
     bench.disk.latency = { syncMinNs: 1e12, syncMeanNs: 0, under: 'slow' };
     bench.disk.makeDirectory('slow');
@@ -28,7 +28,7 @@ describe('latency', () => {
     expect(bench.host.scheduled.map(({ atNs }) => atNs >= 1e12)).toEqual([true, false]);
   });
 
-  it('does not wait after a crash for what was under way before it', () => {
+  it('does not wait for syncs that a crash aborted', () => {
     const bench = new DiskBench();
     bench.disk.latency = { syncMinNs: 1e12, syncMeanNs: 0 };
     bench.write('a', 0, 'x');
@@ -37,7 +37,7 @@ describe('latency', () => {
     bench.disk.latency = { syncMinNs: 10, syncMeanNs: 0 };
     bench.disk.sync('a', 2);
     expect(bench.host.scheduled.at(-1)?.atNs).toBe(10);
-    // The completion of the sync that the crash ended comes after, and is void.
+    // The aborted sync's completion arrives later and is ignored.
     const [stale, fresh] = bench.host.scheduled;
     expect(bench.disk.completeSync(fresh?.id ?? 0)).toEqual({ token: 2, error: null });
     expect(bench.disk.completeSync(stale?.id ?? 0)).toBe(null);
@@ -54,7 +54,7 @@ describe('faults', () => {
     return bench;
   };
 
-  it('lies: a sync succeeds and nothing is durable', () => {
+  it('a lying sync succeeds but makes nothing durable', () => {
     const bench = synced();
     bench.disk.faults.lyingSync = true;
     bench.write('a', 0, 'new');
@@ -73,7 +73,7 @@ describe('faults', () => {
     expect([bench.text('a'), bench.text('b')]).toEqual(['old', null]);
   });
 
-  it('fails a sync: reads still see the bytes, no later sync brings them to the platter', () => {
+  it('after a failed sync, reads still see the data but no later sync persists it', () => {
     const bench = synced();
     bench.disk.faults.syncError = true;
     bench.write('a', 0, 'new');
@@ -87,14 +87,14 @@ describe('faults', () => {
     expect(bench.text('a')).toBe('old');
   });
 
-  it('fails reads', () => {
+  it('a read error throws EIO', () => {
     const bench = synced();
     expect(() => bench.disk.read('b', 0, 1)).toThrow(DiskError);
     bench.disk.faults.readError = true;
     expect(() => bench.disk.read('a', 0, 1)).toThrow('EIO: read a');
   });
 
-  it('is full: a write that does not fit is dropped, and the next sync of the file says so once', () => {
+  it("a full disk drops a write that does not fit, and the file's next sync reports it once", () => {
     const bench = synced();
     bench.disk.faults.fullAtBytes = 10;
     bench.write('a', 3, '4567890');
@@ -114,7 +114,7 @@ describe('faults', () => {
 });
 
 describe('reports', () => {
-  it('tells the host of every operation', () => {
+  it('the host is notified of every operation', () => {
     const bench = new DiskBench();
     bench.disk.makeDirectory('d');
     bench.write('d/a', 0, 'abc');

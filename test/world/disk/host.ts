@@ -8,7 +8,10 @@ import {
 import type { CrashMode } from '../../../sim/world/disk/faults.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 
-/** A world for one disk: completions wait in order until a test lets them through; what the disk reports is a list of lines. */
+/**
+ * A test host for one disk. Completions are queued until the test runs them, and the disk's events are
+ * collected as lines.
+ */
 export class TestHost implements DiskHost {
   now = 0;
   readonly lines: string[] = [];
@@ -58,7 +61,7 @@ export class DiskBench {
     );
   }
 
-  /** Lets the oldest sync complete; null if none is under way. */
+  /** Completes the oldest pending sync. Returns null if there is none. */
   completeOne(): SyncCompletion | null {
     const next = this.host.scheduled.shift();
     if (next === undefined) return null;
@@ -79,7 +82,7 @@ export class DiskBench {
     return this.disk.crash(this.random, mode);
   }
 
-  /** The same disk in a world of its own, with the same syncs under way. */
+  /** Clones the disk, with its pending syncs, onto a new host. */
   fork(seed: string): DiskBench {
     const copy = new DiskBench(seed);
     copy.disk = this.disk.clone(copy.host, copy.random.fork('latency'));
@@ -88,7 +91,7 @@ export class DiskBench {
     return copy;
   }
 
-  /** The whole file as text, null if there is none. */
+  /** Returns the whole file as a string, or null if it does not exist. */
   text(path: string): string | null {
     const size = this.disk.sizeBytes(path);
     return size < 0 ? null : String.fromCharCode(...this.disk.read(path, 0, size));

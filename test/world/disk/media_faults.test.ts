@@ -3,7 +3,7 @@ import { DiskBench } from './host.ts';
 
 const sector = 512;
 
-/** A file of eight sectors, each of its own letter, durable. */
+/** Returns a disk with a durable file of eight sectors, each filled with a different letter. */
 function synced(seed = 'media') {
   const bench = new DiskBench(seed);
   bench.write(
@@ -24,7 +24,7 @@ function synced(seed = 'media') {
 const shape = (bench: DiskBench, path = 'a') => (bench.text(path) ?? '').replace(/(.)\1*/gs, '$1');
 
 describe('bit rot', () => {
-  it('changes one bit that was durable, for reads too', () => {
+  it('flips one durable bit, which reads then return', () => {
     const bench = synced();
     expect(bench.disk.flipBit('a', 700 * 8 + 1)).toBe(true);
     expect(bench.text('a')?.charCodeAt(700)).toBe('b'.charCodeAt(0) ^ 2);
@@ -35,7 +35,7 @@ describe('bit rot', () => {
     expect(bench.disk.flipBit('b', 0)).toBe(false);
   });
 
-  it('is healed by a write that covers it, and never reaches what is yet to be written', () => {
+  it('is repaired by an overwrite, and never affects unsynced data', () => {
     const bench = synced();
     bench.write('a', sector, 'B'.repeat(sector));
     expect(bench.disk.flipBit('a', 600 * 8)).toBe(true);
@@ -48,7 +48,7 @@ describe('bit rot', () => {
     expect(shape(bench)).toBe('aBcdefgh');
   });
 
-  it('comes with syncs, somewhere, when it is on', () => {
+  it('hits a random sector on each sync when enabled', () => {
     const places = new Set<number>();
     for (let seed = 0; seed < 20; seed++) {
       const bench = synced(`rot ${seed}`);
@@ -66,7 +66,7 @@ describe('bit rot', () => {
 });
 
 describe('a misdirected write', () => {
-  it('leaves one sector as it was and puts it over another', () => {
+  it('leaves the intended sector unchanged and overwrites another', () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 30; seed++) {
       const bench = synced(`misdirect ${seed}`);
@@ -83,7 +83,7 @@ describe('a misdirected write', () => {
       }
       expect(bench.host.lines.filter((line) => line.startsWith('fault'))).toEqual([
         'fault misdirected write a',
-        'fault overwritten by it a',
+        'fault overwritten by a misdirected write a',
       ]);
       seen.add(found);
     }
@@ -106,13 +106,13 @@ describe('a misdirected write', () => {
 });
 
 describe('a stale read', () => {
-  it('shows one sector as it was before its last sync, and only that time', () => {
+  it('returns one sector as it was before its last sync, without changing the file', () => {
     const bench = synced();
     bench.write('a', 0, 'A'.repeat(sector));
     bench.disk.sync('a', 3);
     bench.completeAll();
     bench.disk.faults.staleReadPer10k = 10_000;
-    // What was synced before it was on is not forgotten.
+    // Data that was synced before the fault was enabled is never stale.
     expect(shape(bench)).toBe('Abcdefgh');
     bench.write('a', 2 * sector, 'C'.repeat(sector));
     bench.disk.sync('a', 4);
@@ -127,7 +127,7 @@ describe('a stale read', () => {
 });
 
 describe('write errors', () => {
-  it('drop the write whole, and the next sync says so once', () => {
+  it('drop the whole write, and the next sync reports it once', () => {
     const bench = synced();
     bench.disk.faults.writeErrorPer10k = 10_000;
     bench.write('a', 0, 'A'.repeat(sector));
@@ -175,7 +175,7 @@ describe('names', () => {
 });
 
 describe('bandwidth', () => {
-  it('adds the time of the bytes', () => {
+  it('adds the transfer time to a sync', () => {
     const bench = synced();
     bench.disk.latency = { syncMinNs: 10, syncMeanNs: 0 };
     bench.disk.faults.bytesPerSecond = 1_000_000;
@@ -187,7 +187,7 @@ describe('bandwidth', () => {
 });
 
 describe('a stall', () => {
-  it('holds syncs and reads back until it is released, then lets them through in order', () => {
+  it('blocks syncs and reads until it is released, then completes the syncs in order', () => {
     const bench = synced();
     bench.disk.latency = { syncMinNs: 10, syncMeanNs: 0 };
     for (const token of [3, 4]) bench.disk.sync('a', token);
@@ -200,7 +200,7 @@ describe('a stall', () => {
     expect(bench.host.scheduled.length).toBe(1);
     bench.disk.release();
     expect(bench.host.scheduled.slice(1).every(({ atNs }) => atNs === bench.host.now)).toBe(true);
-    // The time that the second one had before the stall comes before the first one is done: it is void.
+    // The second sync's original completion arrives before the first has completed, and is ignored.
     expect(bench.completeOne()).toBe(null);
     expect(bench.completeAll().map(({ token }) => token)).toEqual([3, 4, 5]);
     expect(shape(bench)).toBe('abcdefgh');
@@ -208,7 +208,7 @@ describe('a stall', () => {
     expect(bench.completeAll().map(({ token }) => token)).toEqual([6]);
   });
 
-  it('survives a crash, which ends the syncs that waited', () => {
+  it('survives a crash, which aborts the pending syncs', () => {
     const bench = synced();
     bench.disk.sync('a', 3);
     bench.disk.stall();
@@ -224,7 +224,7 @@ describe('a stall', () => {
 });
 
 describe('disks', () => {
-  it('are swapped with all they hold', () => {
+  it('are swapped with all their contents', () => {
     const [one, two] = [synced('one'), new DiskBench('two')];
     two.write('b', 0, 'bb');
     one.disk.swapWith(two.disk);
@@ -249,7 +249,7 @@ describe('disks', () => {
   });
 });
 
-it('a fault that is off draws nothing: the others find what they would have found', () => {
+it('enabling one fault does not change the random draws of another', () => {
   const run = (alsoWriteErrors: boolean) => {
     const bench = synced('streams');
     bench.disk.faults.bitRotPer10k = 5000;

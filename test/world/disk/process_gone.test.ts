@@ -4,8 +4,8 @@ import { faultSettings, noDiskFaults } from '../../../sim/world/disk/faults.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { DiskBench } from './host.ts';
 
-describe('a process that is gone, on a machine that runs', () => {
-  it('is told nothing, but what it synced is done', () => {
+describe('a process that exits while its machine keeps running', () => {
+  it('gets no callbacks, but its syncs complete', () => {
     const bench = new DiskBench();
     bench.write('a', 0, 'old');
     bench.disk.sync('a', 1);
@@ -18,7 +18,7 @@ describe('a process that is gone, on a machine that runs', () => {
     expect(bench.text('a')).toBe('new');
   });
 
-  it('leaves a page cache that hides what a failed sync lost, until the power goes', () => {
+  it('leaves a page cache that hides a failed sync until the next power loss', () => {
     const bench = new DiskBench();
     bench.disk.faults.syncError = true;
     bench.write('a', 0, 'x');
@@ -40,8 +40,8 @@ describe('a process that is gone, on a machine that runs', () => {
   });
 });
 
-describe('what a story may see', () => {
-  it('is files with something durable, by path, and the space that is used', () => {
+describe('the disk view', () => {
+  it('lists the durable files by path, and the used space', () => {
     const bench = new DiskBench();
     bench.disk.makeDirectory('d');
     bench.write('d/b', 0, 'bbbb');
@@ -58,7 +58,7 @@ describe('what a story may see', () => {
     expect(bench.disk.durableFiles()).toEqual([]);
   });
 
-  it('is how often faults took effect', () => {
+  it('counts the faults that took effect', () => {
     const bench = new DiskBench();
     bench.disk.stall();
     bench.disk.release();
@@ -89,10 +89,10 @@ it('media faults stay in their folder', () => {
   const hit = (fault: string) => bench.host.lines.filter((line) => line.startsWith(`fault ${fault}`));
   expect(new Set(hit('bit rot'))).toEqual(new Set(['fault bit rot log/b']));
   expect(new Set(hit('misdirected'))).toEqual(new Set(['fault misdirected write log/b']));
-  expect(new Set(hit('overwritten'))).toEqual(new Set(['fault overwritten by it log/b']));
+  expect(new Set(hit('overwritten'))).toEqual(new Set(['fault overwritten by a misdirected write log/b']));
 });
 
-it('settings are what differs from a good disk, in one order', () => {
+it('faultSettings returns the differences from a healthy disk, in a fixed order', () => {
   expect(faultSettings(noDiskFaults())).toEqual({});
   const settings = faultSettings({
     bytesPerSecond: 5,
@@ -112,7 +112,7 @@ describe('bits to flip', () => {
   const draws = (place: Parameters<typeof drawBits>[1], count = 200) =>
     Array.from({ length: count }, (_, i) => drawBits(files, place, new RandomStream(`rot ${i}`)));
 
-  it('lie in one sector of what is there, different ones, ascending', () => {
+  it('are distinct, ascending and within one existing sector', () => {
     for (const drawn of draws({ bits: 5 })) {
       const bits = drawn?.bits ?? [];
       expect(new Set(bits).size).toBe(5);
@@ -132,7 +132,7 @@ describe('bits to flip', () => {
     expect(names({ file: 'member' })).toEqual(new Set([undefined]));
   });
 
-  it('are not more than there are', () => {
+  it('are limited to the bits that exist', () => {
     expect(
       drawBits(files, { file: 'member/wal/1.wal', bits: 500 }, new RandomStream('x'))?.bits,
     ).toHaveLength(80);

@@ -11,7 +11,7 @@ const counts = () => ({ kept: 0, dropped: 0 });
 
 const sectors = 40;
 
-/** A database's pages: whole blocks. */
+/** Returns block-aligned data, like a database's pages. */
 function pages(
   offset: number,
   length: number,
@@ -22,8 +22,8 @@ function pages(
   return { at: pageBytes * (offset % 4), bytes };
 }
 
-/** One step on a file. */
-function take(file: VirtualFile, [kind, offset, length]: Step, seed: number, onDemand: boolean): void {
+/** Applies one step to a file. */
+function applyStep(file: VirtualFile, [kind, offset, length]: Step, seed: number, onDemand: boolean): void {
   const { at, bytes } = pages(offset, length, seed);
   if (kind === 0) file.write(offset, new Uint8Array(length).fill(1 + (seed % 250)));
   else if (kind >= 8) file.write(at, onDemand ? { length: bytes.length, bytes: () => bytes } : bytes);
@@ -36,30 +36,30 @@ function take(file: VirtualFile, [kind, offset, length]: Step, seed: number, onD
   else file.takeDirty();
 }
 
-/** What can be seen of a file. */
-function look(file: VirtualFile): readonly number[] {
+/** Returns a fingerprint of a file's observable state. */
+function fingerprint(file: VirtualFile): readonly number[] {
   const platter = Array.from({ length: sectors }, (_, sector) => crc32c(0, file.platterSector(sector)));
   return [file.size, file.platterSize, crc32c(0, file.read(0, 512 * sectors)), ...platter];
 }
 
-it('a file that was settled in between, and whose pages are made when they are looked at, is the same file', () => {
+it('settling a file and writing lazily do not change its observable state', () => {
   const step = fc.tuple(fc.nat(11), fc.nat(9000), fc.nat(1500), fc.boolean());
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const [plain, settled] = [new VirtualFile(), new VirtualFile()];
       for (const [at, each] of steps.entries()) {
         settled.settle();
-        take(plain, each, at, false);
-        take(settled, each, at, true);
-        if (each[3]) expect(look(settled)).toEqual(look(plain));
+        applyStep(plain, each, at, false);
+        applyStep(settled, each, at, true);
+        if (each[3]) expect(fingerprint(settled)).toEqual(fingerprint(plain));
       }
-      expect(look(settled)).toEqual(look(plain));
+      expect(fingerprint(settled)).toEqual(fingerprint(plain));
     }),
     { numRuns: runs(50, 600) },
   );
 });
 
-it('a settled file has one copy of what was synced', () => {
+it('a settled file stores its synced data only once', () => {
   const file = new VirtualFile();
   file.write(0, new Uint8Array(100_000).fill(3));
   file.harden(file.takeDirty(), file.size);

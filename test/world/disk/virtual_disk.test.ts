@@ -111,7 +111,7 @@ describe('page cache', () => {
     expect(fork.text('a')).toBe('ab');
   });
 
-  it('syncs each file on its own: what was written last may be durable first, but never within a file', () => {
+  it('may reorder syncs of different files, but never those of one file', () => {
     let overtaken = 0;
     for (let seed = 0; seed < 50; seed++) {
       const bench = new DiskBench(String(seed));
@@ -129,7 +129,7 @@ describe('page cache', () => {
     expect(overtaken).toBeLessThan(45);
   });
 
-  it('does not let a truncate spoil what a sync under way has promised', () => {
+  it('does not let a truncate corrupt the data of a pending sync', () => {
     const bench = new DiskBench();
     bench.write('a', 0, 'abcdef');
     bench.disk.syncDirectory('', 1);
@@ -157,7 +157,7 @@ describe('page cache', () => {
     expect(run(new DiskBench('s'))).not.toEqual(run(new DiskBench('t')));
   });
 
-  it('takes syncs under way along into a fork', () => {
+  it('copies pending syncs into a fork', () => {
     const bench = new DiskBench();
     bench.disk.makeDirectory('d');
     bench.write('d/a', 0, 'x');
@@ -241,7 +241,7 @@ describe('directories', () => {
     }
   });
 
-  it('stops on what only a bug asks for', () => {
+  it('throws on invalid operations', () => {
     const { disk } = new DiskBench();
     expect(() => disk.write('no/a', 0, new Uint8Array(1))).toThrow('no directory for no/a');
     expect(() => disk.sync('a', 1)).toThrow('no file a');
@@ -279,7 +279,7 @@ describe('tearing', () => {
     expect(seen.size).toBe(16);
   });
 
-  it('tears a sector that is covered in part together with what was there', () => {
+  it('preserves the old bytes of a partly written sector', () => {
     for (let seed = 0; seed < 20; seed++) {
       const torn = bench(seed);
       torn.write('a', 500, 'n'.repeat(24));
@@ -300,7 +300,7 @@ describe('tearing', () => {
     expect([...sizes].sort((a, b) => a - b)).toEqual([0, 512, 1024, 1100]);
   });
 
-  it('counts a sync under way as not done', () => {
+  it('treats a pending sync as not done', () => {
     const shapes = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
       const torn = bench(seed);

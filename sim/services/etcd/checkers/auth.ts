@@ -1,11 +1,13 @@
 /**
- * Users, roles and permissions as etcd documents them, and whether all answers are those of one order: `checkAuth`.
+ * Checks that users, roles and permissions behave linearizably and as etcd documents them. The entry point is
+ * `checkAuth`.
  *
  *     client 1   grants role r to user u                  |----|
- *     client 2   as u: put(a, 1): permission denied                  |----|      <- broken: r may write a, and nobody took it away
+ *     client 2   as u: put(a, 1): permission denied                  |----|      <- violation: r may write a
  *
- * The model holds who may do what. It is asked about changes and reads of that, about signing in, and about every read and write of a key while
- * auth may be on. It knows nothing of keys: a put with a lease needs a right to all the lease's keys, so that only a success says something.
+ * The model tracks the permissions. It covers auth changes and queries, authentication, and every key read
+ * and write while auth may be enabled. It does not track keys. A put with a lease needs permission for all of
+ * the lease's keys, so only its success is checked.
  */
 import type { Permission } from '../../../../core/api/auth.ts';
 import { type ErrorName, errors } from '../../../../core/api/errors.ts';
@@ -23,7 +25,7 @@ import {
   fromText,
   toText,
 } from '../../../../core/base/bytes.ts';
-import { requestText } from './history/call_words.ts';
+import { requestText } from './history/call_format.ts';
 import {
   type AuthInput,
   type AuthOperation,
@@ -33,18 +35,18 @@ import {
   type SignIn,
   toTheEnd,
 } from './history/etcd_history.ts';
-import { judgeHistory } from '../../../checkers/linearizability/check.ts';
+import { checkAgainstModel } from '../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../checkers/linearizability/model.ts';
 import type { HistoryCheck, TimeText } from '../../../checkers/linearizability/report.ts';
 import { msg } from '../../../base/message.ts';
 import type { Property, Violation } from '../../../trace/violation.ts';
 
-/** Requests that are about users and roles themselves. */
+/** Whether a request authenticates, or reads or changes users and roles. */
 export function isAboutAuth(request: ClientRequest): request is AuthRequest | SignIn {
   return request.kind === 'authenticate' || isAuthRequest(request);
 }
 
-/** Refusals that say something about users and roles; others are about a token, which the client renews, or about nothing at all. */
+/** The errors that reveal auth state. Others, such as an expired token, are ignored. */
 const refusals = [
   ...(['rootUserNotExist', 'rootRoleNotExist', 'authNotEnabled', 'invalidAuthManagement'] as const),
   ...([
@@ -71,17 +73,17 @@ export function authRefusalOf(message: string): Refusal | null {
 // --- the model
 
 interface User {
-  /** Null: none will do. */
+  /** Null for a user without a password, who cannot authenticate with one. */
   readonly password: ByteString | null;
   readonly roles: readonly ByteString[];
 }
 
 interface AuthState {
   readonly enabled: boolean;
-  /** Ascending by name, as roles. */
+  /** Sorted by name, like `roles`. */
   readonly users: ReadonlyMap<ByteString, User>;
   readonly roles: ReadonlyMap<ByteString, readonly Permission[]>;
-  /** All of it; equal for equal states. */
+  /** The serialized state. Equal for equal states. */
   readonly text: string;
 }
 
@@ -105,20 +107,20 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
   step(state, { user, password, request }, output) {
     if (!isAboutAuth(request)) {
       const isSignedIn = password === undefined || state.users.get(user ?? root)?.password === password;
-      // A token ends with the password, or the user, that it was given for.
+      // A token becomes invalid when its user is deleted or the password changes.
       if (state.enabled && user !== null && !isSignedIn && typeof output !== 'string') return impossible;
       return mayDo(state, user, request, output) ? state : impossible;
     }
-    const found = malformed(request) ?? refusal(state, user, request) ?? answer(state, request);
+    const found = malformed(request) ?? refusal(state, user, request) ?? applyRequest(state, request);
     if (typeof found === 'string') return output === found ? state : impossible;
     if (output === undefined) return found.state;
     return typeof output !== 'string' && found.fits(output) ? found.state : impossible;
   },
   describe: ({ user, request }, output) => {
-    const who = user === null ? '' : ` as ${toText(user)}`;
-    const told =
+    const asUser = user === null ? '' : ` as ${toText(user)}`;
+    const reported =
       output === undefined ? '' : typeof output === 'string' ? `: ${errors[output].message}` : ': done';
-    return `${requestWords(request)}${who}${told}`;
+    return `${formatAuthRequest(request)}${asUser}${reported}`;
   },
   describeState: ({ enabled, users }) =>
     msg('state/auth', 'auth is {enabled}, and there are the users {users}', {
@@ -130,7 +132,7 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
 };
 
 /** `role grant permission r1 READ a c` */
-function requestWords(request: AuthInput['request']): string {
+function formatAuthRequest(request: AuthInput['request']): string {
   if (!isAboutAuth(request)) return requestText(request);
   const texts = (body: object): string[] =>
     Object.values(body).flatMap((each: unknown) =>
@@ -152,7 +154,7 @@ function isRead({ kind }: AuthRequest | SignIn): boolean {
   return ['authenticate', 'user_get', 'user_list', 'role_get', 'role_list'].includes(kind);
 }
 
-/** A permission on no key is refused whoever asks. */
+/** A permission on an empty range is rejected, regardless of the caller. */
 function malformed(request: AuthInput['request']): Refusal | null {
   const perm = request.kind === 'role_grant_permission' ? request.role_grant_permission.perm : undefined;
   if (perm === undefined) return null;
@@ -160,7 +162,7 @@ function malformed(request: AuthInput['request']): Refusal | null {
   return low === '' || (high !== null && high <= low) ? 'invalidAuthManagement' : null;
 }
 
-/** Why somebody may not ask that; null: he may. */
+/** Returns the error for a caller that may not make this request, or null if it is allowed. */
 function refusal(
   { enabled, users }: AuthState,
   name: ByteString | null,
@@ -175,37 +177,37 @@ function refusal(
   return 'permissionDenied';
 }
 
-interface Answer {
+interface Transition {
   readonly state: AuthState;
-  /** Whether the answer says what it must. */
+  /** Whether a response has the expected content. */
   readonly fits: (response: SuccessResponse) => boolean;
 }
 
-function answer(state: AuthState, request: AuthRequest | SignIn): Answer | Refusal {
+function applyRequest(state: AuthState, request: AuthRequest | SignIn): Transition | Refusal {
   const { users, roles } = state;
-  const saying = (fits: Answer['fits']): Answer => ({ state, fits });
+  const expecting = (fits: Transition['fits']): Transition => ({ state, fits });
   switch (request.kind) {
     case 'authenticate':
-      return signIn(state, request.authenticate.name, request.authenticate.password) ?? saying(() => true);
+      return signIn(state, request.authenticate.name, request.authenticate.password) ?? expecting(() => true);
     case 'user_get': {
       const user = users.get(request.user_get.name);
       if (user === undefined) return 'userNotFound';
-      return saying((told) => told.kind === 'user_get' && areSame(told.user_get.roles, user.roles));
+      return expecting((reported) => reported.kind === 'user_get' && areSame(reported.user_get.roles, user.roles));
     }
     case 'role_get': {
       const permissions = roles.get(request.role_get.role);
       if (permissions === undefined) return 'roleNotFound';
       const texts = permissions.map(permissionText);
-      return saying(
-        (told) => told.kind === 'role_get' && areSame(told.role_get.perm.map(permissionText), texts),
+      return expecting(
+        (reported) => reported.kind === 'role_get' && areSame(reported.role_get.perm.map(permissionText), texts),
       );
     }
     case 'user_list':
-      return saying((told) => told.kind === 'user_list' && areSame(told.user_list.users, [...users.keys()]));
+      return expecting((reported) => reported.kind === 'user_list' && areSame(reported.user_list.users, [...users.keys()]));
     case 'role_list': {
-      // etcd looks for names below the byte 0xff, with which no text begins.
+      // etcd lists only names below the byte 0xff, which never starts valid UTF-8.
       const names = [...roles.keys()].filter((name) => name < '\xff');
-      return saying((told) => told.kind === 'role_list' && areSame(told.role_list.roles, names));
+      return expecting((reported) => reported.kind === 'role_list' && areSame(reported.role_list.roles, names));
     }
     default: {
       const changed = change(state, request);
@@ -222,11 +224,11 @@ function signIn({ enabled, users }: AuthState, name: ByteString, password: ByteS
   return user?.password === password ? null : 'authFailed';
 }
 
-/** In any order. */
-function areSame(told: readonly string[], held: readonly string[]): boolean {
+/** Compares two lists, ignoring order. */
+function areSame(reported: readonly string[], held: readonly string[]): boolean {
   const inOrder = held.toSorted(compareStrings);
   return (
-    told.length === held.length && told.toSorted(compareStrings).every((each, at) => each === inOrder[at])
+    reported.length === held.length && reported.toSorted(compareStrings).every((each, at) => each === inOrder[at])
   );
 }
 
@@ -236,7 +238,7 @@ function permissionText({ permType, key, range_end }: Permission): string {
 
 type Change = Exclude<AuthRequest, { readonly kind: 'user_get' | 'user_list' | 'role_get' | 'role_list' }>;
 
-/** The state after a change, the same one if it is so already, or why it can't be. */
+/** Returns the state after a change (the same object for a no-op), or the error. */
 function change(state: AuthState, request: Change): Parts | Refusal {
   const { enabled, users } = state;
   switch (request.kind) {
@@ -334,7 +336,7 @@ function withUser(state: Parts, name: ByteString, user: User | null): Parts {
   return { ...state, users: withEntry(state.users, name, user) };
 }
 
-/** Permissions stand in one order, so that equal roles look alike. */
+/** Sorts the permissions, so that equal roles serialize equally. */
 function withRole(state: Parts, name: ByteString, permissions: readonly Permission[] | null): Parts {
   const ordered = permissions?.toSorted((a, b) => compareStrings(permissionText(a), permissionText(b)));
   return { ...state, roles: withEntry(state.roles, name, ordered ?? null) };
@@ -350,9 +352,9 @@ function withEntry<Value>(
   return new Map(entries.sort(([a], [b]) => compareStrings(a, b)));
 }
 
-// --- who may read and write
+// --- key permissions
 
-/** Keys from `low` up to `high`, which is not among them; null: no end. */
+/** The key range [low, high). A null `high` means unbounded. */
 interface Span {
   readonly low: string;
   readonly high: string | null;
@@ -363,7 +365,10 @@ function spanOf(key: ByteString, rangeEnd: ByteString | undefined): Span {
   return { low: key, high: rangeEnd === toTheEnd ? null : (rangeEnd as ByteString) };
 }
 
-/** What a request reads and writes, in whatever branch; `isAll`: nothing else is asked for. */
+/**
+ * The ranges that a request reads and writes, in either branch. `isAll` is false if it may need further
+ * permissions.
+ */
 interface Needs {
   readonly read: Span[];
   readonly write: Span[];
@@ -389,7 +394,7 @@ function addNeeds(request: RequestOp, needs: Needs): Needs {
   return needs;
 }
 
-/** Whether the answer fits: done by who may, refused to who may not. */
+/** Whether the response is correct: success for a permitted user, an error otherwise. */
 function mayDo(
   state: AuthState,
   name: ByteString | null,
@@ -404,7 +409,7 @@ function mayDo(
   if (name === null) return output === 'userEmpty';
   const user = state.users.get(name);
   if (isRoot(user)) return isDone;
-  // About a range without keys etcd says now this, now that.
+  // etcd's permission check is inconsistent for empty ranges.
   const isOdd = all.some(({ low, high }) => high !== null && high <= low);
   if (isOdd || (!needs.isAll && !isDone)) return true;
   const permissions = (user?.roles ?? []).flatMap((role) => state.roles.get(role) ?? []);
@@ -414,7 +419,7 @@ function mayDo(
   return isDone ? isAllowed : output === 'permissionDenied' && !isAllowed;
 }
 
-/** Whether each key of the span is in some permission that does not only allow the other thing. */
+/** Whether the permissions cover the whole span, ignoring those of type `other`. */
 function isCovered(
   { low, high }: Span,
   permissions: readonly Permission[],
@@ -436,10 +441,10 @@ function isCovered(
 export const authGuarantee = {
   id: 'auth/linearizability',
   guarantee:
-    'Everybody reads and writes what his roles allow at that moment, and nothing else; all answers about users, roles and permissions are those of one order of changes (etcd, role-based access control).',
+    'Each user can read and write exactly what their roles allow at that moment; all responses about users, roles and permissions fit one order of changes (etcd, role-based access control).',
 } as const satisfies Property;
 
-/** If the whole history is too much to order, its first half is judged, and so on. */
+/** If the search runs out of steps, it is retried on the first half of the history, up to this many times. */
 const halvingsMax = 6;
 const stepsMax = 50_000;
 
@@ -450,20 +455,21 @@ export function checkAuth(
   const options = { stepsMax, guarantee: authGuarantee, ...(time === undefined ? {} : { time }) };
   for (let length = history.length, halvings = 0; ; length >>= 1, halvings++) {
     const part = firstOf(history, length);
-    const report = judgeHistory(part, authModel, options);
+    const report = checkAgainstModel(part, authModel, options);
     if (report.verdict === 'unknown' && halvings < halvingsMax) continue;
-    // To find the culprit is to search a dozen times more. Without the steps for that, the last operation would be named.
+    // Finding the culprit takes about a dozen more searches. Without a larger budget, the last operation
+    // would be blamed.
     return report.verdict === 'violation'
-      ? judgeHistory(part, authModel, { ...options, stepsMax: 20 * stepsMax })
+      ? checkAgainstModel(part, authModel, { ...options, stepsMax: 20 * stepsMax })
       : report;
   }
 }
 
-/** As it looked when the next one was called. */
+/** The first `length` operations, as they stood when the next one was called. */
 function firstOf(history: readonly AuthOperation[], length: number): readonly AuthOperation[] {
   const endNs = history[length]?.callNs ?? Infinity;
-  const unanswered = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;
+  const pending = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;
   return history
     .slice(0, length)
-    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...unanswered } : each));
+    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...pending } : each));
 }

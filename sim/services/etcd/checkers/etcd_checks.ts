@@ -1,10 +1,9 @@
 /**
- * What a history of etcd's API is held to, whoever judges it: `detcd check` a recorded file, a run what its own clients saw.
+ * Runs all checkers on a history of etcd's API. Both `detcd check` and simulated runs use it.
  *
- * The store comes first. Its check finds the one order of all operations, and with it what the store did at each revision. Every other
- * promise is a record in `historyCheckers`: what it says in reports, which histories it is about, and how it judges them. The lines of the
- * report, `detcd check`, the page and the exit code all follow from the record, so a new checker is a record here; a large one has
- * its own chapter, as watches and leases have, and one line here.
+ * The store check runs first. It finds a linearization of all operations, and with it the store's changes at
+ * each revision. Every other guarantee is an entry in `historyCheckers`. The report, `detcd check`, the
+ * viewer and the exit code all derive from that list, so add an entry to add a checker.
  */
 import { authGuarantee, checkAuth } from './auth.ts';
 import { type EtcdHistory, onFastestClock } from './history/etcd_history.ts';
@@ -25,33 +24,33 @@ import { createViolation, type Property, type Violation } from '../../../trace/v
 import { summaryOf } from '../../../checkers/history/messages.ts';
 
 interface HistoryChecker {
-  /** By the names under which its violations refer to them. */
+  /** Keyed by the names that its violations use. */
   readonly guarantees: Readonly<Record<string, Property>>;
-  /** Whether the history has anything in it that could break the promise. */
+  /** Whether the history contains anything that this checker applies to. */
   readonly concerns: (history: EtcdHistory) => boolean;
-  /** `changes`: of the order that the store's check found; null: there is none, or it is not known. */
-  readonly judge: (
+  /** `changes` comes from the store check's linearization. It is null if none was found. */
+  readonly check: (
     history: EtcdHistory,
     changes: Changes | null,
     time: TimeText | undefined,
-  ) => { readonly checks: readonly HistoryCheck[]; readonly violations: readonly Broken[] };
+  ) => { readonly checks: readonly HistoryCheck[]; readonly violations: readonly CheckerViolation[] };
 }
 
-/** What every checker says of a violation. */
-interface Broken extends StructuredMessage {
+/** The fields that every checker's violations have. */
+interface CheckerViolation extends StructuredMessage {
   readonly guarantee: string;
   readonly details: readonly StructuredMessage[];
   readonly atNs: number;
-  /** The one that is wrong first; none where it is not about single operations. */
+  /** Operation ids, culprit first. Absent if no specific operation is at fault. */
   readonly operations?: readonly number[];
 }
 
-/** In the order of the report. */
+/** In report order. */
 export const historyCheckers: readonly HistoryChecker[] = [
   {
     guarantees: { auth: authGuarantee },
     concerns: ({ auth = [] }) => auth.length > 0,
-    judge({ auth = [] }, _changes, time) {
+    check({ auth = [] }, _changes, time) {
       const { checks, violations } = checkAuth(auth, time);
       return { checks, violations: violations.map((each) => ({ ...each, guarantee: 'auth' })) };
     },
@@ -59,29 +58,32 @@ export const historyCheckers: readonly HistoryChecker[] = [
   {
     guarantees: watchGuarantees,
     concerns: ({ watches }) => watches.length > 0,
-    judge: (history, changes, time) => checkWatches(history, changes, time),
+    check: (history, changes, time) => checkWatches(history, changes, time),
   },
   {
     guarantees: leaseGuarantees,
     concerns: ({ operations }) => operations.some(({ input }) => input.kind === 'lease_grant'),
-    judge: (history, _changes, time) =>
+    check: (history, _changes, time) =>
       checkLeases(history, { ...history.clocks, ...(time === undefined ? {} : { time }) }),
   },
 ];
 
 export interface EtcdViolation extends Violation {
-  /** The checker's own words, for programs. */
+  /** The checker's original violation, for programmatic use. */
   readonly data: unknown;
 }
 
 export interface EtcdReport {
-  /** `inapplicable`: answers carry no revisions, so that nobody can tell. */
+  /** `inapplicable` if the responses carry no revisions. */
   readonly store: StoreReport['verdict'];
   readonly checks: readonly HistoryCheck[];
   readonly violations: readonly EtcdViolation[];
 }
 
-/** `packed`: all operations of a history without leases, if they are in columns already; `history` then needs only those that are not plain. */
+/**
+ * Checks an etcd history. Pass `packed` if a history without leases is already in columnar form. `history`
+ * then needs only the operations that are not plain.
+ */
 export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: PackedHistory): EtcdReport {
   const store =
     packed !== undefined
@@ -91,8 +93,8 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
   const violations: EtcdViolation[] = storeViolations(store);
   const concerned = historyCheckers.filter(({ concerns }) => concerns(history));
   const changes = concerned.length === 0 ? null : store.changes();
-  for (const { guarantees, judge } of concerned) {
-    const found = judge(history, changes, options.time);
+  for (const { guarantees, check } of concerned) {
+    const found = check(history, changes, options.time);
     checks.push(...found.checks);
     for (const each of found.violations) {
       const { guarantee, atNs, details, operations = [] } = each;
@@ -104,8 +106,9 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
 }
 
 /**
- * A key that goes with a lease which was just renewed is a matter of the order, and so is a lease that is there behind a renewal that found it gone.
- * Where two answers alone contradict each other the checks of leases say it better.
+ * Whether the store search must order lease renewals too. Some violations need an order: a key expires just
+ * after a renewal, or a lease exists after a renewal found it gone. If the lease checks already find a
+ * violation, their message is clearer.
  */
 function areRenewalsOpen(history: EtcdHistory): boolean {
   return (

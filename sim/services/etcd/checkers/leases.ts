@@ -1,16 +1,17 @@
 /**
- * When leases may and must run out (etcd: Lease API), under a declared bound on how far apart clocks can be.
+ * Checks when leases may and must expire (etcd: Lease API), given a declared bound on clock error.
  *
  *     client 1   grant lease 7 for 2 s, from 0 ms to 10 ms
- *     client 2   put with lease 7: lease not found, at 1,500 ms      <- broken: it must last until 2,000 ms
+ *     client 2   put with lease 7: lease not found, at 1,500 ms      <- violation: it lasts until 2,000 ms
  *
- * The other way, a lease that nobody renews must go. When, depends on the leaders that there were; store/lease_lives.ts proves it from answers.
+ * A lease that is not renewed must also expire eventually. The deadline depends on leader changes, and
+ * store/lease_lives.ts derives it from the responses.
  */
 import type { EtcdHistory, EtcdOperation, LeaseId } from './history/etcd_history.ts';
-import { type Life, Limits, livesOf } from './store/lease_lives.ts';
+import { type LeaseLife, LeaseDeadlines, livesOf } from './store/lease_lives.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
 import { returnedBefore } from './store/slots.ts';
-import { StoreWords } from './store/words.ts';
+import { StoreFormatter } from './store/formatter.ts';
 import { msg, type StructuredMessage, type PendingMessage } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
 import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
@@ -18,11 +19,14 @@ import { counted, groupedCount, indented } from '../../../checkers/history/messa
 interface LeaseOptions {
   /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
   readonly clockErrorNs?: number;
-  /** How long an expiry may take beyond that whatever happens; Infinity: only as answers prove that one leader was at work. */
+  /**
+   * A fixed extra allowance for an expiry. Default: Infinity, so that a deadline applies only where responses
+   * prove that one leader was active.
+   */
   readonly graceNs?: number;
   /**
-   * By how much a member's clock may be fast or slow, in parts per million: a lease may run out by the one and last by the other. With
-   * less than half the speed no lease lives too long.
+   * The maximum clock drift, in parts per million. A fast clock lets a lease expire early, and a slow one
+   * lets it last longer. If a clock may run below half speed, late expiry is not checked.
    */
   readonly fastPpm?: number;
   readonly slowPpm?: number;
@@ -45,20 +49,20 @@ interface LeaseReport {
 const million = 1_000_000;
 
 /**
- * A lease that was held by an operation called at c can not have run out before c + ttl - error; one that was last held by an
- * operation returned at r must be gone by r + ttl + error + grace.
+ * Checks lease expiry. A lease granted or renewed by a call at time c must not expire before c + ttl - error.
+ * If its last renewal returned at r, it must be gone by r + ttl + error + grace.
  */
 export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: LeaseOptions): LeaseReport {
   const { clockErrorNs = 0, graceNs = Infinity, fastPpm = 0, slowPpm = 0, time = virtualTime } = options;
   const lives = livesOf(history.operations);
-  const words = new StoreWords(time);
+  const formatter = new StoreFormatter(time);
   const violations: LeaseViolation[] = [];
-  const limits = new Limits(history.operations, lives.size, { clockErrorNs, slowPpm });
+  const limits = new LeaseDeadlines(history.operations, lives.size, { clockErrorNs, slowPpm });
   for (const life of lives.values()) {
     const found =
-      early(life, (ns) => Math.floor((ns / (million + fastPpm)) * million) - clockErrorNs, words) ??
-      immortal(life, clockErrorNs + graceNs, words) ??
-      outlived(life, limits, words);
+      early(life, (ns) => Math.floor((ns / (million + fastPpm)) * million) - clockErrorNs, formatter) ??
+      immortal(life, clockErrorNs + graceNs, formatter) ??
+      outlived(life, limits, formatter);
     if (found !== null) violations.push(found);
   }
   const checks = (Object.keys(leaseGuarantees) as LeaseGuarantee[]).map((guarantee): HistoryCheck => {
@@ -68,9 +72,9 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
       status: broken > 0 ? 'violated' : 'passed',
       detail:
         guarantee === 'notImmortal' && graceNs === Infinity
-          ? msg('lease/checked', '{leases}, for {bounded} of which answers prove when it had to be gone', {
+          ? msg('lease/checked', '{leases}, for {bounded} of which responses prove when it had to be gone', {
               leases: counted(lives.size, 'lease'),
-              bounded: groupedCount(limits.judged),
+              bounded: groupedCount(limits.boundedCount),
             })
           : counted(lives.size, 'lease'),
     };
@@ -78,31 +82,31 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
   return { checks, violations };
 }
 
-/** Somebody found the lease gone while a grant or a renewal still held it. */
+/** Reports a lease that was found gone while a grant or a renewal still covered it. */
 function early(
-  { lease, holds, ends, gone }: Life,
+  { lease, holds, ends, gone }: LeaseLife,
   leastNs: (ns: number) => number,
-  words: StoreWords,
+  formatter: StoreFormatter,
 ): LeaseViolation | null {
   for (const found of gone) {
     const returned = found.returnNs;
     if (returned === null || ends.some((end) => end.callNs <= returned)) continue;
     for (const { operation, forNs } of holds) {
       if (!returnedBefore(operation, found)) continue;
-      // The member counted from some moment not before the call.
+      // The member started the TTL no earlier than the call.
       const until = operation.callNs + leastNs(forNs);
       if (returned >= until) continue;
       const isGrant = operation.input.kind === 'lease_grant';
-      return violation(isGrant ? 'notEarly' : 'renewed', lease, found, operation, words, (context) =>
+      return violation(isGrant ? 'notEarly' : 'renewed', lease, found, operation, formatter, (context) =>
         msg(
           'lease/expired-early',
           '{operation} found lease {lease} gone at {time} at the latest, but {holder} held it until {deadline}',
           {
             ...context,
             lease: String(lease),
-            time: words.time(returned),
-            holder: words.name(operation),
-            deadline: words.time(until),
+            time: formatter.time(returned),
+            holder: formatter.name(operation),
+            deadline: formatter.time(until),
           },
         ),
       );
@@ -111,13 +115,13 @@ function early(
   return null;
 }
 
-/** Somebody found the lease alive long after the last renewal. */
+/** Reports a lease that was found alive after its TTL and the fixed grace period. */
 function immortal(
-  { lease, holds, maybeRenewed, alive }: Life,
+  { lease, holds, maybeRenewed, alive }: LeaseLife,
   slackNs: number,
-  words: StoreWords,
+  formatter: StoreFormatter,
 ): LeaseViolation | null {
-  // Without an upper bound nothing lasts too long.
+  // Without a grace bound there is no deadline.
   if (slackNs === Infinity) return null;
   for (const found of alive) {
     let until = -Infinity;
@@ -126,18 +130,18 @@ function immortal(
       if (operation.returnNs === null || operation.callNs > found.callNs) continue;
       if (operation.returnNs + forNs > until) [until, last] = [operation.returnNs + forNs, operation];
     }
-    // A renewal without an answer may come at any time after its call.
+    // A renewal without a response may take effect at any time after its call.
     if (maybeRenewed.some(({ callNs }) => callNs <= (found.returnNs ?? Infinity))) continue;
     if (found.callNs <= until + slackNs) continue;
-    return violation('notImmortal', lease, found, last, words, (context) =>
+    return violation('notImmortal', lease, found, last, formatter, (context) =>
       msg(
         'lease/outlived-grace',
         '{operation} found lease {lease} alive at {time}, but nothing held it after {deadline}',
         {
           ...context,
           lease: String(lease),
-          time: words.time(found.callNs),
-          deadline: words.time(until + slackNs),
+          time: formatter.time(found.callNs),
+          deadline: formatter.time(until + slackNs),
         },
       ),
     );
@@ -145,8 +149,10 @@ function immortal(
   return null;
 }
 
-/** The same where answers prove that one leader had the time to end it. */
-function outlived(life: Life, limits: Limits, words: StoreWords): LeaseViolation | null {
+/**
+ * Reports a lease that was found alive although responses prove that one leader had enough time to expire it.
+ */
+function outlived(life: LeaseLife, limits: LeaseDeadlines, formatter: StoreFormatter): LeaseViolation | null {
   const found = limits.foundAlive(life);
   if (found === null) return null;
   const { lease } = life;
@@ -158,13 +164,13 @@ function outlived(life: Life, limits: Limits, words: StoreWords): LeaseViolation
       {
         ...context,
         lease: String(lease),
-        time: words.time(operation.callNs),
-        deadline: words.time(dueNs),
+        time: formatter.time(operation.callNs),
+        deadline: formatter.time(dueNs),
         term,
-        duration: words.time(workedNs),
+        duration: formatter.time(workedNs),
       },
     );
-  return violation('notImmortal', lease, operation, held, words, text);
+  return violation('notImmortal', lease, operation, held, formatter, text);
 }
 
 function violation(
@@ -172,34 +178,34 @@ function violation(
   lease: LeaseId,
   found: EtcdOperation,
   held: EtcdOperation,
-  words: StoreWords,
+  formatter: StoreFormatter,
   text: PendingMessage<'operation'>,
 ): LeaseViolation {
   return {
     guarantee,
     lease: String(lease),
-    ...text({ operation: words.name(found) }),
-    details: [indented(words.line(held)), indented(words.line(found))],
+    ...text({ operation: formatter.name(found) }),
+    details: [indented(formatter.line(held)), indented(formatter.line(found))],
     atNs: found.returnNs ?? found.callNs,
     operations: [held.id, found.id],
   };
 }
 
-/** What etcd promises of leases, under a declared bound on how far apart clocks can run (etcd: Lease API). */
+/** etcd's lease guarantees, given a declared bound on clock error (etcd: Lease API). */
 export const leaseGuarantees = {
   notEarly: {
     id: 'lease/no-early-expiry',
     guarantee:
-      'A lease does not run out before its time to live has passed since it was granted or renewed, but for the declared clock error.',
+      'A lease does not expire before its time to live has passed since its last grant or renewal, apart from the declared clock error.',
   },
   notImmortal: {
     id: 'lease/eventual-expiry',
     guarantee:
-      'A lease that nobody renews runs out and its keys go, within its time to live, the clock error and the grace for elections.',
+      'A lease that is not renewed expires and its keys are deleted, within its time to live plus the clock error and the grace period for elections.',
   },
   renewed: {
     id: 'lease/renewal-holds',
-    guarantee: 'After a renewal that was answered with a time to live the lease exists for that time.',
+    guarantee: 'After a renewal returns a time to live, the lease exists for that long.',
   },
 } as const satisfies Record<string, Property>;
 

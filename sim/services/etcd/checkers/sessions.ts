@@ -1,26 +1,27 @@
 /**
- * What one client may rely on: the revisions that it is answered at never go back, and never fall behind its own writes.
+ * Checks session guarantees. The revisions in one client's responses never decrease, and are never older than
+ * its own writes.
  *
  *     client 1   put(x, 1) at revision 5 |---|
- *     client 1                                  get(x) at revision 4 |---|      <- broken: read your writes
+ *     client 1                                  get(x) at revision 4 |---|      <- violates read your writes
  *
- * Weaker than linearizability: what other clients saw does not count.
+ * This is weaker than linearizability, because other clients' observations do not count.
  */
 import { type EtcdOperation, isLocalRead, revisionOf } from './history/etcd_history.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
 import { hasWritten } from './store/columns.ts';
-import { StoreWords } from './store/words.ts';
+import { StoreFormatter } from './store/formatter.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { counted } from '../../../checkers/history/messages.ts';
 
 export const sessionGuarantees = {
   monotonicReads: {
     id: 'session/monotonic-reads',
-    guarantee: 'The revisions that a client is answered at never go back.',
+    guarantee: 'The revisions in the responses to one client never decrease.',
   },
   readYourWrites: {
     id: 'session/read-your-writes',
-    guarantee: 'A client is never answered from a revision before its own acknowledged writes.',
+    guarantee: 'A client never receives a revision older than its own acknowledged writes.',
   },
 } as const;
 
@@ -32,24 +33,29 @@ export interface SessionViolation extends StructuredMessage {
 }
 
 export interface SessionOptions {
-  /** Whether the two guarantees are promised for an operation; by default for all but serializable reads, which may be stale. */
-  readonly isPromised?: (operation: EtcdOperation) => boolean;
-  /** Whose session an operation belongs to; by default the client's name, or its process. */
+  /**
+   * Whether the guarantees apply to an operation. Default: all but serializable reads, which may be stale.
+   */
+  readonly isGuaranteed?: (operation: EtcdOperation) => boolean;
+  /** Names an operation's session. Default: the client's name, or its process. */
   readonly sessionOf?: (operation: EtcdOperation) => string;
   readonly time?: TimeText;
 }
 
-/** Checks the operations of each session one after the other, in the order of their calls. Linear, but for sorting and those under way at once. */
+/**
+ * Checks each session's operations in call order. Linear, apart from sorting and concurrency within a
+ * session.
+ */
 export function checkSessions(
   operations: readonly EtcdOperation[],
   options: SessionOptions = {},
 ): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly SessionViolation[] } {
   const {
-    isPromised = ({ input }) => !isLocalRead(input),
+    isGuaranteed = ({ input }) => !isLocalRead(input),
     sessionOf = ({ client, process }) => client ?? `client ${process}`,
     time = virtualTime,
   } = options;
-  const words = new StoreWords(time);
+  const formatter = new StoreFormatter(time);
   const last = new Map<string, Session>();
   const violations: SessionViolation[] = [];
   const ordered = [...operations].sort(
@@ -59,23 +65,23 @@ export function checkSessions(
     const { outcome, input } = operation;
     if (outcome.status !== 'ok' || outcome.output.kind === 'error' || input.kind === 'compact') continue;
     const revision = revisionOf(outcome.output);
-    if (revision === undefined || !isPromised(operation)) continue;
+    if (revision === undefined || !isGuaranteed(operation)) continue;
     const session = last.get(sessionOf(operation)) ?? { read: null, write: null, open: [] };
     last.set(sessionOf(operation), session);
-    goOnTo(session, operation);
+    advanceTo(session, operation);
     for (const [guarantee, before] of [
       ['readYourWrites', session.write],
       ['monotonicReads', session.read],
     ] as const) {
-      if (before === null || answeredAt(before) <= revision) continue;
+      if (before === null || responseRevision(before) <= revision) continue;
       const summary = msg(
         'history/session-regressed',
-        '{operation} was answered at revision {revision}, after {earlier} at revision {earlierRevision} in the same session',
+        '{operation} returned revision {revision}, after {earlier} at revision {earlierRevision} in the same session',
         {
-          operation: words.name(operation),
+          operation: formatter.name(operation),
           revision,
-          earlier: words.name(before),
-          earlierRevision: answeredAt(before),
+          earlier: formatter.name(before),
+          earlierRevision: responseRevision(before),
         },
       );
       violations.push({ guarantee, ...summary, operations: [before.id, operation.id] });
@@ -91,29 +97,29 @@ export function checkSessions(
 }
 
 interface Session {
-  /** Of those that are over, the ones with the highest revision. */
+  /** The completed read and write with the highest revisions. */
   read: EtcdOperation | null;
   write: EtcdOperation | null;
-  /** Under way: they bind nobody yet, and must not hide one that does. */
+  /** Operations still in flight. They constrain nothing yet, and must not replace a completed one. */
   open: readonly EtcdOperation[];
 }
 
-function goOnTo(session: Session, next: EtcdOperation): void {
+function advanceTo(session: Session, next: EtcdOperation): void {
   for (const each of session.open) {
     const { input, outcome } = each;
     if (outcome.status !== 'ok' || !isBefore(each, next)) continue;
     const kind = hasWritten(input, outcome.output) ? 'write' : 'read';
     const before = session[kind];
-    if (before === null || answeredAt(before) < answeredAt(each)) session[kind] = each;
+    if (before === null || responseRevision(before) < responseRevision(each)) session[kind] = each;
   }
   session.open = [...session.open.filter((each) => !isBefore(each, next)), next];
 }
 
-function answeredAt({ outcome }: EtcdOperation): number {
+function responseRevision({ outcome }: EtcdOperation): number {
   return outcome.status === 'ok' ? (revisionOf(outcome.output) ?? 0) : 0;
 }
 
-/** A client may have several operations under way: only those that were over count. */
+/** Whether `a` returned before `b` was called. A client may have several operations in flight. */
 function isBefore(a: EtcdOperation, b: EtcdOperation): boolean {
   return (
     a.returnNs !== null &&

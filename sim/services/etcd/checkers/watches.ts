@@ -1,16 +1,17 @@
 /**
- * What watchers heard, against what etcd promises them (etcd: Watch API guarantees; the same that its robustness suite validates).
+ * Checks watch events against etcd's Watch API guarantees, the same ones that its robustness suite validates.
  *
- * The changes of the order that the store's check found are the truth. Each watch is read once from its first response to its last, beside
- * the changes that it is to hear of:
+ * The reference is the list of changes from the store check's linearization. Each watch's responses are
+ * scanned once, alongside the changes that it should receive:
  *
- *     the store did    put(x, 1) at revision 2, put(x, 2) at 3, put(x, 3) at 4
- *     a watch heard    put(x, 1) of 2, put(x, 3) of 4        <- broken: reliable, revision 3 is missing
+ *     the store applied   put(x, 1) at revision 2, put(x, 2) at 3, put(x, 3) at 4
+ *     a watch received    put(x, 1) of 2, put(x, 3) of 4        <- violation: revision 3 is missing
  *
- * Without the changes only what a watcher's own responses contradict can be found; the rest is `unknown`.
+ * Without the changes, only contradictions within a watcher's own responses are found. The other guarantees
+ * are `unknown`.
  */
 import { type ByteString, emptyByteString, toText } from '../../../../core/base/bytes.ts';
-import { quoted } from './history/call_words.ts';
+import { quoted } from './history/call_format.ts';
 import {
   type EtcdHistory,
   firstKeyOf,
@@ -40,16 +41,16 @@ import { counted, groupedCount, indented } from '../../../checkers/history/messa
 interface WatchReport {
   readonly verdict: 'passed' | 'violation' | 'unknown';
   readonly checks: readonly HistoryCheck[];
-  /** Of each watch the first, in the order of the history's watches. */
+  /** The first violation of each watch, in history order. */
   readonly violations: readonly WatchViolation[];
 }
 
-/** These can't be told without knowing all changes. */
+/** The guarantees that cannot be checked without the store's changes. */
 const needChanges: readonly WatchGuarantee[] = ['resumable', 'reliable', 'isCreate', 'prevKv'];
 
 /**
- * Judges all watches of a history. `changes` are those of the order that the store's check found; without them (null) only
- * what a watcher's own answers contradict is found, and the rest is `unknown`.
+ * Checks all watches of a history. `changes` comes from the store check. If it is null, the guarantees that
+ * need it are `unknown`.
  */
 export function checkWatches(
   { watches, operations }: Pick<EtcdHistory, 'watches' | 'operations'>,
@@ -99,15 +100,15 @@ function countWatches(watches: readonly WatchRecord[]): StructuredMessage {
     : msg('watch/count', '{count} watches', { count: groupedCount(watches.length) });
 }
 
-/** What etcd promises its watchers (etcd: Watch API guarantees; what its robustness suite validates). */
+/** etcd's Watch API guarantees, as its robustness suite validates them. */
 export const watchGuarantees = {
   filter: {
     id: 'watch/filter',
-    guarantee: 'A watcher hears only of keys in its range, and of no kind of change that it filters out.',
+    guarantee: 'A watcher receives only keys in its range, and no kind of change that it filters out.',
   },
   notBefore: {
     id: 'watch/start-revision',
-    guarantee: 'A watcher hears of no change before the revision it asked for.',
+    guarantee: 'A watcher receives no change from before its start revision.',
   },
   ordered: { id: 'watch/ordered', guarantee: 'Events come in the order of their revisions.' },
   unique: { id: 'watch/unique', guarantee: 'No event appears twice on a watch.' },
@@ -127,11 +128,11 @@ export const watchGuarantees = {
   reliable: {
     id: 'watch/reliable',
     guarantee:
-      'No event is lost: what a watcher hears is what the store did, without gaps and without inventions.',
+      'No event is lost or invented: a watcher receives exactly the changes that the store made.',
   },
   isCreate: {
     id: 'watch/is-create',
-    guarantee: 'An event says that it created its key if and only if the key did not exist before.',
+    guarantee: 'An event is marked as creating its key if and only if the key did not exist before.',
   },
   prevKv: {
     id: 'watch/prev-kv',
@@ -142,7 +143,7 @@ export const watchGuarantees = {
 
 export type WatchGuarantee = keyof typeof watchGuarantees;
 
-/** The first thing a watch heard that it must not have heard, or missed. */
+/** The first event that a watch wrongly received or missed. */
 interface WatchViolation extends StructuredMessage {
   readonly guarantee: WatchGuarantee;
   readonly watch: number;
@@ -153,17 +154,17 @@ interface WatchViolation extends StructuredMessage {
   readonly key: string | null;
 }
 
-const notLooked = -2;
+const notLookedUp = -2;
 
-/** Goes through one watch from its first response to its last. */
+/** Checks one watch's responses in order. */
 class WatchReader {
   events = 0;
   private readonly watch: WatchRecord;
   private readonly changes: Changes | null;
-  /** The highest revision that anybody asked to compact. */
+  /** The highest revision that any client requested to compact. */
   private readonly compacted: number;
   private readonly time: TimeText;
-  /** The range, which is one key if it is `single`. */
+  /** The first key of the range, which is the only key if `single`. */
   private readonly from: ByteString;
   private readonly single: boolean;
   private readonly noPut: boolean;
@@ -174,29 +175,29 @@ class WatchReader {
   private start = 0;
   private last = 0;
   private lastResponse: WatchResponse | null = null;
-  /** The keys of the last revision: the first, and if there are more, all in the set. */
+  /** The keys seen at the last revision: the first one, and a set of any others. */
   private lastKey = '';
   private readonly lastKeys = new Set<string>();
   private progress = 0;
-  /** The next change due, or for a single key the next of its own changes. */
+  /** The index of the next expected change: in all changes, or in `own` for a single key. */
   private next = 0;
-  private heard = false;
-  /** False while it is not known from where on the watch is to hear. */
+  private received = false;
+  /** False while the watch's start revision is unknown. */
   private anchored = false;
   /** Per key of the store: 1 if it is in the range. */
   private readonly wanted: Uint8Array;
   /** The changes of a single key; null for a range. */
   private readonly own: readonly number[] | null;
-  /** The change that is due now, once it was looked up: -1 for none, -2 if it was not. */
-  private dueNow = notLooked;
-  private readonly words: WatchWords;
+  /** Caches `due`: -1 for no change, -2 if not looked up yet. */
+  private dueNow = notLookedUp;
+  private readonly formatter: WatchFormatter;
 
   constructor(watch: WatchRecord, changes: Changes | null, compacted: number, time: TimeText) {
     this.watch = watch;
     this.changes = changes;
     this.compacted = compacted;
     this.time = time;
-    this.words = new WatchWords(changes, time);
+    this.formatter = new WatchFormatter(changes, time);
     const { range_end, filters = [] } = watch.request;
     this.from = firstKeyOf(watch.request);
     this.single = isOneKey(range_end);
@@ -212,7 +213,7 @@ class WatchReader {
   read(): WatchViolation | null {
     const { responses, request } = this.watch;
     this.start = startRevisionOf(request);
-    // Without a start revision the watch begins behind the revision that its creation was answered with.
+    // Without a start revision, the watch starts after the revision in its creation response.
     const first = responses[0]?.response;
     if (this.start === 0 && first !== undefined && watchResponseKind(first) === 'created')
       this.start = first.header.revision + 1;
@@ -230,17 +231,17 @@ class WatchReader {
     return this.violation;
   }
 
-  /** No later response shows that the last one was only a part of its revision. */
+  /** Checks that the last revision was delivered completely, since no later response can reveal a gap. */
   private atEnd(): void {
     const due = this.due();
     if (due < 0 || this.changes?.revision[due] !== this.last || this.lastResponse?.fragment === true) return;
     const what: PendingMessage<'watch' | 'time'> = (context) =>
       msg(
         'watch/partial-revision',
-        '{watch}: it heard of a part of revision {revision}, but not of {change}, at {time}',
-        { ...context, revision: this.last, change: this.words.changeText(due) },
+        '{watch}: it received a part of revision {revision}, but not {change}, at {time}',
+        { ...context, revision: this.last, change: this.formatter.changeText(due) },
       );
-    this.fail('atomic', this.last, this.words.keyOf(due), what);
+    this.fail('atomic', this.last, this.formatter.keyOf(due), what);
   }
 
   private fail(
@@ -256,7 +257,7 @@ class WatchReader {
     const end = range_end === undefined || range_end === toTheEnd ? '' : toText(range_end);
     const range = this.single ? from : `${from}..${end}`;
     const since = start > 0 ? msg('watch/from-revision', ' from revision {start}', { start }) : '';
-    const who =
+    const watchName =
       watch.client === undefined
         ? msg('watch/id', 'watch {id}', { id: watch.id })
         : msg('watch/id-and-client', 'watch {id} of {client}', { id: watch.id, client: watch.client });
@@ -264,10 +265,10 @@ class WatchReader {
       guarantee,
       watch: watch.id,
       ...what({
-        watch: msg('watch/description', '{watch} on {range}{since}', { watch: who, range, since }),
+        watch: msg('watch/description', '{watch} on {range}{since}', { watch: watchName, range, since }),
         time: time(this.atNs),
       }),
-      details: this.words.context(this.watch, revision),
+      details: this.formatter.context(this.watch, revision),
       atNs: this.atNs,
       revision,
       key: key === null ? null : toText(key),
@@ -290,9 +291,10 @@ class WatchReader {
     const due = this.due();
     if (due < 0 || (this.changes?.revision[due] as number) > revision) return;
     const missing = this.changes?.revision[due] as number;
-    const key = this.words.keyOf(due);
+    const key = this.formatter.keyOf(due);
     const late = this.comesLater(missing, key);
-    // What comes behind its progress is lost only for a client that resumes there; what never comes is lost for all.
+    // An event that arrives after its progress notification violates bookmarkability. One that never arrives
+    // violates reliability.
     const rest =
       late === null
         ? msg('watch/never-delivered', 'was not')
@@ -300,8 +302,8 @@ class WatchReader {
     this.fail(late === null ? 'reliable' : 'bookmarkable', missing, key, (context) =>
       msg(
         'watch/early-progress',
-        '{watch}: progress was told at revision {revision}, but {change} {outcome}, at {time}',
-        { ...context, revision, change: this.words.changeText(due), outcome: rest },
+        '{watch}: progress was reported at revision {revision}, but {change} {outcome}, at {time}',
+        { ...context, revision, change: this.formatter.changeText(due), outcome: rest },
       ),
     );
   }
@@ -327,7 +329,7 @@ class WatchReader {
       this.fail('reliable', compactRevision, null, (context) =>
         msg(
           'watch/unrequested-compaction',
-          '{watch}: cancelled as compacted at revision {compactRevision}, which nobody asked for, at {time}',
+          '{watch}: cancelled as compacted at revision {compactRevision}, which no client requested, at {time}',
           { ...context, compactRevision },
         ),
       );
@@ -356,7 +358,7 @@ class WatchReader {
     const { key, mod_revision: modRevision } = event.kv;
     if (!this.isWanted(key)) {
       return this.fail('filter', modRevision, key, (context) =>
-        msg('watch/outside-range', '{watch}: it heard of {event}, which is not in its range, at {time}', {
+        msg('watch/outside-range', '{watch}: it received {event}, which is not in its range, at {time}', {
           ...context,
           event: eventText(event),
         }),
@@ -364,7 +366,7 @@ class WatchReader {
     }
     if (event.type === 'PUT' ? this.noPut : this.noDelete) {
       return this.fail('filter', modRevision, key, (context) =>
-        msg('watch/filtered-event', '{watch}: it heard of {event}, which it had filtered out, at {time}', {
+        msg('watch/filtered-event', '{watch}: it received {event}, which it had filtered out, at {time}', {
           ...context,
           event: eventText(event),
         }),
@@ -372,7 +374,7 @@ class WatchReader {
     }
     if (modRevision < this.start) {
       return this.fail('notBefore', modRevision, key, (context) =>
-        msg('watch/before-start', '{watch}: it heard of {event}, before revision {start}, at {time}', {
+        msg('watch/before-start', '{watch}: it received {event}, before revision {start}, at {time}', {
           ...context,
           event: eventText(event),
           start: this.start,
@@ -383,7 +385,7 @@ class WatchReader {
       return this.fail('ordered', modRevision, key, (context) =>
         msg(
           'watch/out-of-order',
-          '{watch}: it heard of {event} after an event of revision {last}, at {time}',
+          '{watch}: it received {event} after an event of revision {last}, at {time}',
           { ...context, event: eventText(event), last: this.last },
         ),
       );
@@ -392,7 +394,7 @@ class WatchReader {
       return this.fail('bookmarkable', modRevision, key, (context) =>
         msg(
           'watch/event-after-progress',
-          '{watch}: it heard of {event} after progress at revision {progress}, at {time}',
+          '{watch}: it received {event} after progress at revision {progress}, at {time}',
           { ...context, event: eventText(event), progress: this.progress },
         ),
       );
@@ -400,7 +402,7 @@ class WatchReader {
     const isNext = modRevision > this.last;
     if (!isNext && (key === this.lastKey || this.lastKeys.has(key))) {
       return this.fail('unique', modRevision, key, (context) =>
-        msg('watch/duplicate-event', '{watch}: it heard of {event} twice, at {time}', {
+        msg('watch/duplicate-event', '{watch}: it received {event} twice, at {time}', {
           ...context,
           event: eventText(event),
         }),
@@ -410,7 +412,7 @@ class WatchReader {
       return this.fail('atomic', modRevision, key, (context) =>
         msg(
           'watch/split-revision',
-          '{watch}: it heard of {event} in another response than of the rest of its revision, at {time}',
+          '{watch}: it received {event} in a different response from the rest of its revision, at {time}',
           { ...context, event: eventText(event) },
         ),
       );
@@ -429,20 +431,20 @@ class WatchReader {
 
   private isWanted(key: ByteString): boolean {
     if (this.single) return key === this.from;
-    // Nearly always it is what is due, and then nothing has to be looked up.
+    // Fast path: the key is almost always that of the expected change.
     const due = this.due();
-    if (due >= 0 && key === this.words.keyOf(due)) return true;
+    if (due >= 0 && key === this.formatter.keyOf(due)) return true;
     const id = this.changes?.table.find(key) ?? -1;
     return id >= 0 ? this.wanted[id] === 1 : inRange(key, this.from, this.watch.request.range_end);
   }
 
   // --- against the store's changes
 
-  /** Positions in `next`: of all changes, or of one key's. */
+  /** Advances `next` to the first change at or after a revision. */
   private seek(revision: number): void {
     const { changes } = this;
     if (changes === null) return;
-    this.dueNow = notLooked;
+    this.dueNow = notLookedUp;
     const { own } = this;
     if (own === null) {
       this.next = changes.firstFrom(revision);
@@ -452,9 +454,9 @@ class WatchReader {
       this.next++;
   }
 
-  /** The next change that the watch is to hear of, or -1. */
+  /** The next change that the watch should receive, or -1. */
   private due(): number {
-    if (this.dueNow === notLooked) this.dueNow = this.lookUp();
+    if (this.dueNow === notLookedUp) this.dueNow = this.lookUp();
     return this.dueNow;
   }
 
@@ -478,48 +480,48 @@ class WatchReader {
       this.seek(modRevision);
     }
     const due = this.due();
-    const wanted: WatchGuarantee = this.heard ? 'reliable' : 'resumable';
-    this.heard = true;
+    const wanted: WatchGuarantee = this.received ? 'reliable' : 'resumable';
+    this.received = true;
     if (due < 0)
       return this.fail('reliable', modRevision, key, (context) =>
-        msg('watch/phantom-event', '{watch}: it heard of {event}, which the store never did, at {time}', {
+        msg('watch/phantom-event', '{watch}: it received {event}, which the store never did, at {time}', {
           ...context,
           event: eventText(event),
         }),
       );
     const revision = changes.revision[due] as number;
     if (revision < modRevision) {
-      return this.fail(wanted, revision, this.words.keyOf(due), (context) =>
-        msg('watch/skipped-change', '{watch}: it heard of {event}, but not of {change}, at {time}', {
+      return this.fail(wanted, revision, this.formatter.keyOf(due), (context) =>
+        msg('watch/skipped-change', '{watch}: it received {event}, but not {change}, at {time}', {
           ...context,
           event: eventText(event),
-          change: this.words.changeText(due),
+          change: this.formatter.changeText(due),
         }),
       );
     }
     const isPut = changes.create[due] !== 0;
     const same =
-      key === this.words.keyOf(due) &&
+      key === this.formatter.keyOf(due) &&
       (event.type === 'PUT') === isPut &&
       (!isPut || value === changes.value[due]);
     if (revision > modRevision || !same) {
       const instead =
         revision === modRevision
           ? msg('watch/actual-change', "; the store's change is {change}", {
-              change: this.words.changeText(due),
+              change: this.formatter.changeText(due),
             })
           : '';
       return this.fail('reliable', modRevision, key, (context) =>
         msg(
           'watch/wrong-event',
-          '{watch}: it heard of {event}, which the store never did{instead}, at {time}',
+          '{watch}: it received {event}, which the store never did{instead}, at {time}',
           { ...context, event: eventText(event), instead },
         ),
       );
     }
     this.details(event, due, changes);
     this.next++;
-    this.dueNow = notLooked;
+    this.dueNow = notLookedUp;
   }
 
   private details(event: WatchEvent, due: number, changes: Changes): void {
@@ -574,13 +576,13 @@ class WatchReader {
     const { key, mod_revision: modRevision } = event.kv;
     const before = changes.foundKey(due) ? (changes.previous[due] as number) : -1;
     if (shown === null) {
-      // The store looks the pair up when it sends the event: by then it may be compacted.
+      // The store looks up the previous pair when it sends the event, and it may be compacted by then.
       if (before < 0 || modRevision - 1 < this.compacted) return;
       return this.fail('prevKv', modRevision, key, (context) =>
         msg('watch/missing-previous', '{watch}: {event} came without the pair before, {change}, at {time}', {
           ...context,
           event: eventText(event),
-          change: this.words.changeText(before),
+          change: this.formatter.changeText(before),
         }),
       );
     }
@@ -593,7 +595,7 @@ class WatchReader {
       (shown.create_revision === undefined || shown.create_revision === changes.create[before]);
     if (right) return;
     const truth =
-      before < 0 ? msg('watch/no-previous', 'the key did not exist') : this.words.changeText(before);
+      before < 0 ? msg('watch/no-previous', 'the key did not exist') : this.formatter.changeText(before);
     this.fail('prevKv', modRevision, key, (context) =>
       msg(
         'watch/wrong-previous',
@@ -614,8 +616,8 @@ const linesMax = 12;
 /** Revisions before and after the one in question that are shown with it. */
 const around = 2;
 
-/** Words for what watches heard and what the store did. */
-class WatchWords {
+/** Formats watch events and store changes for messages. */
+class WatchFormatter {
   private readonly changes: Changes | null;
   private readonly time: TimeText;
 
@@ -641,14 +643,14 @@ class WatchWords {
     });
   }
 
-  /** What a watch heard around a revision, and what the store did there. */
+  /** Lists the watch's events and the store's changes around a revision. */
   context({ request, responses }: WatchRecord, revision: number): StructuredMessage[] {
     const near = (at: number): boolean => at >= revision - around && at <= revision + around;
-    const heard: StructuredMessage[] = [];
+    const received: StructuredMessage[] = [];
     for (const { ns, response } of responses) {
       const upTo = response.header.revision;
       if (watchResponseKind(response) === 'progress' && near(upTo)) {
-        heard.push(
+        received.push(
           msg('watch/progress-line', '  progress at revision {revision}, at {time}', {
             revision: upTo,
             time: this.time(ns),
@@ -657,7 +659,7 @@ class WatchWords {
       }
       for (const event of response.events ?? []) {
         if (near(event.kv.mod_revision))
-          heard.push(
+          received.push(
             msg('watch/event-line', '  {event}, at {time}', { event: eventText(event), time: this.time(ns) }),
           );
       }
@@ -672,7 +674,7 @@ class WatchWords {
       }
     }
     return [
-      ...(heard.length > 0 ? [msg('watch/received-heading', 'It heard:'), ...heard.slice(0, linesMax)] : []),
+      ...(received.length > 0 ? [msg('watch/received-heading', 'It received:'), ...received.slice(0, linesMax)] : []),
       ...(did.length > 0 ? [msg('watch/store-heading', 'The store did:'), ...did.slice(0, linesMax)] : []),
     ];
   }

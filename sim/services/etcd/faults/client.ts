@@ -1,18 +1,19 @@
 /**
- * What is done to clients, and what bad ones do to members. Clients are numbered from 1 here; on the network they come after all machines.
+ * Faults of clients, including misbehaving clients. Clients are numbered from 1 here. On the network they
+ * come after all machines.
  *
- *     slowClient            reads its watch streams slowly, or not at all
- *     call                  is asked for something beside its script; judged like every other call
- *     hostile               sends requests that nobody sane would send
- *     deafClient            asks on and reads no answer
- *     vanish, comeBack      its process is gone in mid-call; a new one that knows nothing
+ *     slowClient          reads its watch streams slowly, or not at all
+ *     call                makes an extra call, which is checked like any other
+ *     hostile             sends malformed and extreme requests
+ *     deafClient          keeps sending requests but reads no responses
+ *     vanish, comeBack    its process dies during a call; a new process replaces it
  *
- * Nobody else may notice bad clients: they are judged by what the others get.
+ * A misbehaving client must not affect what the other clients observe.
  */
 import * as z from 'zod';
 import { checkInput, wholeNumber } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
-import { flagOf, type NameOf, type VerbHost } from '../../../faults/fault.ts';
+import { faultLabel, type NameOf, type VerbHost } from '../../../faults/fault.ts';
 import {
   aClient,
   type ActionOf,
@@ -28,7 +29,7 @@ const neverMs = 86_400_000;
 const slowness = z.union([z.boolean(), z.strictObject({ takeEveryMs: wholeNumber(0) })]);
 
 const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: wholeNumber(0) })({
-  does: 'a client reads an answer of its watch streams only every so often (0: at once, as usual)',
+  does: 'makes a client read one watch response every `takeEveryMs` (0: immediately, the default)',
   permits: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
   apply: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
   restores: ({ clients }) =>
@@ -39,7 +40,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     if (takeEveryMs === 0)
       return msg('fault/client-reads', 'c{client} reads its watch streams again', { client });
     return takeEveryMs >= neverMs
-      ? msg('fault/client-never-reads', 'c{client} reads its watch streams no more', { client })
+      ? msg('fault/client-never-reads', 'c{client} stops reading its watch streams', { client })
       : msg('fault/slow-client', 'c{client} reads its watch streams only every {takeEveryMs} ms', {
           client,
           takeEveryMs,
@@ -47,24 +48,24 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
   },
   flag: ([{ client, takeEveryMs }]) =>
     takeEveryMs === 0
-      ? flagOf(
+      ? faultLabel(
           msg('fault/client-reads-flag', 'c{client} reads its watches again', { client }),
           msg('fault/client-reads-short', 'c{client} reads', { client }),
         )
-      : flagOf(
+      : faultLabel(
           msg('fault/slow-client-flag', 'c{client} does not read its watches', { client }),
           msg('fault/slow-client-short', 'slow c{client}', { client }),
         ),
   repairs: (action) => action.takeEveryMs === 0,
-  /** A client that reads nothing is plainer than one that reads now and then. */
+  /** A client that reads nothing is simpler than one that reads occasionally. */
   shrink: (action) =>
     action.takeEveryMs === 0 || action.takeEveryMs === neverMs ? [] : [{ ...action, takeEveryMs: neverMs }],
   line: ({ client: number, takeEveryMs }) =>
     `slowClient(${number}, ${takeEveryMs === 0 ? 'false' : `{ takeEveryMs: ${takeEveryMs} }`})`,
   verbs: {
     /**
-     * A client that does not read its watch streams (or one answer every so often), so that its member has to keep what comes for it;
-     * `false`: it reads everything at once again.
+     * Makes a client stop reading its watch streams (`true`) or read one response every `takeEveryMs`, so
+     * that its member must buffer events. `false` restores normal reading.
      */
     slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
       checkInput(slowness, slow, 'slowClient');
@@ -79,20 +80,20 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     return [
       [
         'slow',
-        msg('fault/menu-slow-client', 'it reads an answer of its watches only every second'),
+        msg('fault/menu-slow-client', 'read one watch response per second'),
         reads(1000),
       ],
-      ['quick', msg('fault/menu-quick-client', 'it reads its watches at once again'), reads(0)],
+      ['quick', msg('fault/menu-quick-client', 'read watches at normal speed'), reads(0)],
     ];
   },
 });
 
 // --- calls
 
-/** Half of a pair of UTF-16 stands for no character, so it has no bytes of its own. */
+/** A lone UTF-16 surrogate is not a character and has no UTF-8 encoding. */
 const halfCharacter = /\p{Surrogate}/u;
 
-function words(low: number, high: number): z.ZodType<string> {
+function stringOfLength(low: number, high: number): z.ZodType<string> {
   return z.custom<string>(
     (value) =>
       typeof value === 'string' && value.length >= low && value.length <= high && !halfCharacter.test(value),
@@ -100,34 +101,34 @@ function words(low: number, high: number): z.ZodType<string> {
   );
 }
 
-/** Longer keys and values say nothing more on a timeline. */
+/** Longer keys and values would add nothing on a timeline. */
 const keyLengthMax = 1024;
 const valueLengthMax = 16_384;
 /** A day: longer than any run. */
 const ttlSecondsMax = 86_400;
 
-const key = words(1, keyLengthMax);
+const key = stringOfLength(1, keyLengthMax);
 const lease = wholeNumber(1);
-/** The member that is asked, and no other; absent, the client chooses as it always does. */
+/** Pins the call to one member. If absent, the client chooses as usual. */
 const via = z.int().optional();
-/** The member that is asked answers by itself, which may be old. */
+/** Whether the member serves the read from its local state, which may be stale. */
 const serializable = z.boolean().optional();
 
-/** What a client can be asked for beside its script. Keys and values are text. */
+/** The calls that can be injected into a client. Keys and values are strings. */
 const calls = {
-  /** With a lease the key goes when that ends. */
-  put: { key, value: words(0, valueLengthMax), lease: lease.optional(), via },
+  /** With a lease, the key is deleted when the lease ends. */
+  put: { key, value: stringOfLength(0, valueLengthMax), lease: lease.optional(), via },
   get: { key, serializable, via },
-  /** Every key that begins so; an empty prefix: every key. */
-  range: { prefix: words(0, keyLengthMax), serializable, via },
+  /** Reads all keys with this prefix. The empty prefix matches every key. */
+  range: { prefix: stringOfLength(0, keyLengthMax), serializable, via },
   delete: { key, via },
-  /** A lease with an id of one's own; `keep`: the client renews it, until `stopKeeping`. */
+  /** Grants a lease with the given id. With `keep`, the client renews it until `stopKeeping`. */
   grant: { lease, ttlSeconds: wholeNumber(1, ttlSecondsMax), keep: z.boolean(), via },
   stopKeeping: { lease },
   revoke: { lease, via },
-  /** From now on, or from a revision on. `prefix`: every key that begins so. */
+  /** Watches from now on, or from `startRevision`. With `prefix`, `key` is a prefix. */
   watch: {
-    key: words(0, keyLengthMax),
+    key: stringOfLength(0, keyLengthMax),
     prefix: z.boolean().optional(),
     startRevision: wholeNumber(1).optional(),
   },
@@ -149,7 +150,7 @@ const clientCall: Reference<ClientCall> = {
     z.discriminatedUnion('kind', callSchemas as [z.ZodObject]) as z.ZodType as z.ZodType<ClientCall>
   ).refine(
     (request) => request.kind !== 'watch' || request.key !== '' || request.prefix === true,
-    'a watch whose key is not empty (only with prefix: every key)',
+    'a watch with a non-empty key (an empty key requires prefix: true)',
   ),
   target: 'member',
   replace(request, mapper) {
@@ -161,7 +162,7 @@ const clientCall: Reference<ClientCall> = {
   },
 };
 
-/** "put a = 1", "get a at n2, serializable", "watch every key that begins with job/". */
+/** Describes a call: "put a = 1", "get a at n2, serializable", "watch every key that begins with job/". */
 function describeCall(request: ClientCall, nameOf: NameOf): StructuredMessage {
   let call = describeOperation(request);
   if ('via' in request && request.via !== undefined)
@@ -200,10 +201,10 @@ function describeOperation(call: ClientCall): StructuredMessage {
         lease: call.lease,
         seconds: call.ttlSeconds,
       });
-      return call.keep ? msg('fault/grant-and-keep', '{grant} and keep it', { grant }) : grant;
+      return call.keep ? msg('fault/grant-and-keep', '{grant} and keep it alive', { grant }) : grant;
     }
     case 'stopKeeping':
-      return msg('fault/stop-keeping', 'keep lease {lease} no more', { lease: call.lease });
+      return msg('fault/stop-keeping', 'stop renewing lease {lease}', { lease: call.lease });
     case 'revoke':
       return msg('fault/revoke', 'revoke lease {lease}', { lease: call.lease });
     case 'watch': {
@@ -212,7 +213,7 @@ function describeOperation(call: ClientCall): StructuredMessage {
       });
       return call.startRevision === undefined
         ? watch
-        : msg('fault/watch-from', '{watch} from revision {revision} on', {
+        : msg('fault/watch-from', '{watch} from revision {revision}', {
             watch,
             revision: call.startRevision,
           });
@@ -226,7 +227,7 @@ const shortNames: Readonly<Record<CallKind, StructuredMessage>> = {
   range: msg('fault/get-short', 'get'),
   delete: msg('fault/delete-short', 'delete'),
   grant: msg('fault/grant-short', 'lease'),
-  stopKeeping: msg('fault/stop-keeping-short', 'keep no more'),
+  stopKeeping: msg('fault/stop-keeping-short', 'stop renewing'),
   revoke: msg('fault/revoke-short', 'revoke'),
   watch: msg('fault/watch-short', 'watch'),
 };
@@ -236,8 +237,8 @@ function joined(messages: readonly StructuredMessage[]): StructuredMessage {
   return messages.reduce((first, second) => msg('fault/sequence', '{first}; {second}', { first, second }));
 }
 
-/** Asked of whichever member the client chooses; without what is special about it. */
-function plainerCalls(request: ClientCall): ClientCall[] {
+/** Returns shrink candidates that each omit one optional field. */
+function simplerCalls(request: ClientCall): ClientCall[] {
   const special = ['via', 'lease', 'serializable', 'startRevision'] as const;
   return special
     .filter((name) => !(name === 'lease' && request.kind !== 'put') && Object.hasOwn(request, name))
@@ -247,14 +248,14 @@ function plainerCalls(request: ClientCall): ClientCall[] {
 }
 
 const call = etcdFault('call', { client: aClient, request: clientCall })({
-  does: 'a client is asked for something beside its script: a put, a get, a range, a delete, a lease (kept or not), a watch; with `via`, of one member and no other. Judged like every other call',
+  does: 'makes a client send an extra request: a put, get, range, delete, lease or watch. `via` pins it to one member. It is checked like any other call',
   isRequest: true,
   permits: (world, action) => world.client(action.client).permits(action.request),
-  apply: (world, action, cause) => world.client(action.client).ask(action.request, cause),
+  apply: (world, action, cause) => world.client(action.client).injectCall(action.request, cause),
   describe: ({ client, request }, nameOf) =>
-    msg('fault/call', 'c{client} is asked to {call}', { client, call: describeCall(request, nameOf) }),
+    msg('fault/call', 'c{client} calls: {call}', { client, call: describeCall(request, nameOf) }),
   flag: (actions, nameOf) =>
-    flagOf(
+    faultLabel(
       joined(
         actions.map(({ client, request }) =>
           msg('fault/call-flag', 'c{client}: {call}', { client, call: describeCall(request, nameOf) }),
@@ -266,19 +267,22 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
         ),
       ),
     ),
-  shrink: (action) => plainerCalls(action.request).map((request) => ({ ...action, request })),
+  shrink: (action) => simplerCalls(action.request).map((request) => ({ ...action, request })),
   line: (action, literal) => `call(${action.client}, ${literal(action.request)})`,
   verbs: {
-    /** Asks a client for something beside its script: a call, a lease, a watch. False if it makes no sense now. */
+    /**
+     * Makes a client send an extra request, concurrently with its script. Returns false if the call does not
+     * apply right now.
+     */
     call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
       return this.inject({ kind: 'call', client, request });
     },
   },
 });
 
-// --- bad clients
+// --- misbehaving clients
 
-/** More at once would say nothing that a second fault does not. */
+/** To send more at once, inject the fault twice. */
 const hostileMax = 1000;
 
 const hostile = etcdFault('hostile', {
@@ -287,7 +291,7 @@ const hostile = etcdFault('hostile', {
   count: wholeNumber(1, hostileMax),
   asAdmin: z.boolean().optional(),
 })({
-  does: 'a client sends requests, at once and without waiting, most of them hostile: what the API can carry and nobody sane would send (`sim/services/etcd/any_request.ts`). They are numbered, and a number is the same request in every run. `asAdmin`: also those by which an administrator may stop a cluster',
+  does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
   permits: (world, action) => !world.client(action.client).isGone,
   apply: (world, { client, first, count, asAdmin = false }, cause) =>
     world.client(client).sendHostile(first, count, asAdmin, cause),
@@ -297,7 +301,7 @@ const hostile = etcdFault('hostile', {
       numbers: numbersOf(action),
     }),
   flag: (actions) =>
-    flagOf(
+    faultLabel(
       joined(
         actions.map((action) =>
           msg('fault/hostile-flag', 'c{client}: hostile requests {numbers}', {
@@ -308,7 +312,7 @@ const hostile = etcdFault('hostile', {
       ),
       msg('fault/hostile-short', 'hostile c{client}', { client: actions[0].client }),
     ),
-  /** Half of them, down to the one that does it. */
+  /** Bisects the requests, down to a single one. */
   shrink(action) {
     const { first, count } = action;
     const half = Math.floor(count / 2);
@@ -321,7 +325,10 @@ const hostile = etcdFault('hostile', {
   line: ({ client, first, count, asAdmin }, literal) =>
     `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
   verbs: {
-    /** A client sends so many requests that hurt, drawn anew unless `first` says which. */
+    /**
+     * Makes a client send `count` fuzzed requests. `first` is the number of the first request (default:
+     * random).
+     */
     sendHostile(
       this: VerbHost,
       client: MachineRef,
@@ -337,11 +344,11 @@ const hostile = etcdFault('hostile', {
   menu(target) {
     if (target.kind !== 'client') return [];
     const action = { kind: 'hostile', client: target.client, first: 1, count: 20 } as const;
-    return [['hostile', msg('fault/menu-hostile', 'it sends 20 hostile requests'), action]];
+    return [['hostile', msg('fault/menu-hostile', 'send 20 hostile requests'), action]];
   },
 });
 
-/** `7`, `7 to 9`. */
+/** Formats a range of request numbers: `7` or `7 to 9`. */
 function numbersOf({
   first,
   count,
@@ -355,7 +362,7 @@ function numbersOf({
 }
 
 const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() })({
-  does: 'a client goes on asking and reads nothing that comes back, neither answers nor watch streams',
+  does: 'makes a client keep sending requests while it ignores all responses and watch streams',
   permits: (world, action) => world.client(action.client).isDeaf !== action.deaf,
   apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
   restores: ({ clients }) =>
@@ -364,22 +371,24 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
       .map(({ number }) => ({ kind: 'deafClient', client: number, deaf: false })),
   describe: ({ client, deaf }) =>
     deaf
-      ? msg('fault/deaf-client', 'c{client} asks on and reads no answer', { client })
-      : msg('fault/client-receives', 'c{client} reads answers again', { client }),
+      ? msg('fault/deaf-client', 'c{client} keeps sending requests but reads no responses', { client })
+      : msg('fault/client-receives', 'c{client} reads responses again', { client }),
   flag: ([{ client, deaf }]) =>
     deaf
-      ? flagOf(
-          msg('fault/deaf-client-flag', 'c{client} reads no answer', { client }),
+      ? faultLabel(
+          msg('fault/deaf-client-flag', 'c{client} reads no responses', { client }),
           msg('fault/deaf-client-short', 'deaf c{client}', { client }),
         )
-      : flagOf(
-          msg('fault/client-receives', 'c{client} reads answers again', { client }),
+      : faultLabel(
+          msg('fault/client-receives', 'c{client} reads responses again', { client }),
           msg('fault/client-reads-short', 'c{client} reads', { client }),
         ),
   repairs: (action) => !action.deaf,
   line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
   verbs: {
-    /** A client that asks on and reads nothing of what comes back; `false`: it reads again. */
+    /**
+     * Makes a client keep sending requests while it ignores all responses. `false` restores normal behaviour.
+     */
     deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
       this.inject({ kind: 'deafClient', client, deaf });
     },
@@ -387,20 +396,23 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
 });
 
 const vanish = etcdFault('vanish', { client: aClient })({
-  does: "a client's process is gone while a call is under way: nobody takes the answer, renews its leases or closes its watches. Only then it makes sense",
+  does: "kills a client's process during a call, so that it stops reading responses, renewing leases and serving watches. It applies only while a call is pending",
   permits: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).vanish(),
-  describe: ({ client }) => msg('fault/vanish', 'c{client} vanishes in mid-call', { client }),
+  describe: ({ client }) => msg('fault/vanish', 'c{client} dies during a call', { client }),
   flag: (actions) => {
     const clients = actions.map(({ client }) => `c${client}`).join(' ');
-    return flagOf(
-      msg('fault/vanish-flag', '{clients} vanished in mid-call', { clients }),
+    return faultLabel(
+      msg('fault/vanish-flag', '{clients} died during a call', { clients }),
       msg('fault/vanish-short', '{clients} gone', { clients }),
     );
   },
   line: (action) => `vanish(${action.client})`,
   verbs: {
-    /** A client's process is gone, and its script with it. False if no call of its is under way: ask again. */
+    /**
+     * Kills a client's process and its script. Returns false if the client has no pending call, in which case
+     * you can try again later.
+     */
     vanish(this: VerbHost, client: MachineRef): boolean {
       return this.inject({ kind: 'vanish', client });
     },
@@ -408,14 +420,14 @@ const vanish = etcdFault('vanish', { client: aClient })({
 });
 
 const comeBack = etcdFault('comeBack', { client: aClient })({
-  does: 'in the place of a client that vanished is a new process. It has no script, and knows nothing of the old one',
+  does: 'replaces a killed client with a new process, which has no script and no state',
   permits: (world, action) => world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).comeBack(),
   restores: ({ clients }) =>
     clients.filter(({ isGone }) => isGone).map(({ number }) => ({ kind: 'comeBack', client: number })),
-  describe: ({ client }) => msg('fault/come-back', 'c{client} is there again, as a new process', { client }),
+  describe: ({ client }) => msg('fault/come-back', 'c{client} restarts as a new process', { client }),
   flag: ([{ client }]) =>
-    flagOf(
+    faultLabel(
       msg('fault/come-back-flag', 'c{client} is a new process', { client }),
       msg('fault/come-back-short', 'c{client} back', { client }),
     ),

@@ -1,4 +1,6 @@
-/** What etcd's faults act on. These are interfaces, so that the viewer loads the faults without the server. */
+/**
+ * What etcd's faults act on. These are interfaces, so that the viewer loads the faults without the server.
+ */
 import type { AtlasMode } from '../../../world/disk/faults.ts';
 import { faultFor } from '../../../faults/fault.ts';
 
@@ -7,9 +9,9 @@ export interface EtcdFaultContext {
   machine(member: number): MemberMachine;
   client(client: number): ClientMachine;
   /** Delivers the last messages of a type on this link again. */
-  repeat(from: number, to: number, sort: number, last: number): void;
-  /** The same, but to another member or truncated. */
-  forge(from: number, to: number, sort: number, how: Forgery): void;
+  repeat(from: number, to: number, type: number, last: number): void;
+  /** Like `repeat`, but can redirect the messages to another member or truncate them. */
+  forge(from: number, to: number, type: number, how: Forgery): void;
   setAtlas(mode: AtlasMode): void;
   hasFailpoint(site: string): boolean;
   /** Sends a membership or leadership request to the member `via`. */
@@ -23,7 +25,7 @@ export const etcdFault = faultFor<EtcdFaultContext>();
 
 export interface MemberMachine {
   readonly failpoints: { readonly isArmed: boolean; arm(site: string, skip: number): void; disarm(): void };
-  /** It is running and accepts requests. */
+  /** Whether the member is running and accepts requests. */
   readonly serves: boolean;
   hasBug(bug: string): boolean;
   switchBug(bug: string, on: boolean): void;
@@ -31,19 +33,19 @@ export interface MemberMachine {
 
 export interface ClientMachine {
   readonly number: number;
-  /** How often it reads an answer of its streams; 0: at once. */
+  /** The interval at which the client reads one watch response. 0 means immediately. */
   readonly takeEveryMs: number;
   takeEvery(ms: number): void;
   permits(call: unknown): boolean;
-  ask(call: unknown, cause: number): void;
-  /** It reads no answer of any kind. */
+  injectCall(call: unknown, cause: number): void;
+  /** Whether the client ignores all responses. */
   readonly isDeaf: boolean;
   setDeaf(deaf: boolean): void;
-  /** Sends the requests with these numbers, and waits for none of their answers. */
+  /** Sends the fuzzed requests with these numbers, without waiting for responses. */
   sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void;
-  /** A call of its is under way. */
+  /** Whether the client has a pending call. */
   readonly busy: boolean;
-  /** Its process is gone. */
+  /** Whether the client's process has died. */
   readonly isGone: boolean;
   vanish(): void;
   comeBack(): void;
@@ -51,9 +53,9 @@ export interface ClientMachine {
 
 export interface Forgery {
   readonly last: number;
-  /** Who gets them. */
+  /** The member that receives the replayed messages. */
   readonly reaches: number;
-  /** Of each message this share arrives, in percent. */
+  /** The percentage of each message's bytes that arrives. */
   readonly percent: number;
 }
 

@@ -4,7 +4,7 @@ import { clientFaults } from './client.ts';
 import { memberFaults } from './member.ts';
 import { messageFaults } from './messages.ts';
 
-/** In the order in which they are healed. */
+/** etcd's fault types, in the order in which they are healed. */
 export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults] as const;
 
 declare module '../../../faults/schedule.ts' {

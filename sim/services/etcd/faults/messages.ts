@@ -4,15 +4,15 @@ import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/me
 import { checkInput, wholeNumber } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { rememberedMessages } from '../../../world/network.ts';
-import { flagOf, type VerbHost } from '../../../faults/fault.ts';
+import { faultLabel, type VerbHost } from '../../../faults/fault.ts';
 import { aMember, type MachineList, type MachineRef, memberList } from '../../../faults/fields.ts';
 import { arrow, describeLinks, eachLink, fewerEnds } from '../../../faults/network.ts';
 import { etcdFault } from './context.ts';
 
-/** Proposals and snapshots travel over TCP and arrive once. */
+/** Proposals and snapshots cannot be replayed, because TCP delivers them at most once. */
 const repeatable: z.ZodType<MessageTypeName> = z.enum(messageTypeNames).exclude(['MsgProp', 'MsgSnap']);
 
-/** `MsgApp`, `3 MsgApp`. */
+/** Formats a count of messages: `MsgApp` or `3 MsgApp`. */
 function counted({ last, type }: { readonly last: number; readonly type: string }): string {
   return last === 1 ? type : `${last} ${type}`;
 }
@@ -20,7 +20,7 @@ function counted({ last, type }: { readonly last: number; readonly type: string 
 function truncated(share: number, forgery: StructuredMessage): StructuredMessage {
   return share === 100
     ? forgery
-    : msg('fault/forge-truncated', '{forgery}, cut to {share} %', { forgery, share });
+    : msg('fault/forge-truncated', '{forgery}, truncated to {share} %', { forgery, share });
 }
 
 const repeat = etcdFault('repeat', {
@@ -29,7 +29,7 @@ const repeat = etcdFault('repeat', {
   type: repeatable,
   last: wholeNumber(1, rememberedMessages),
 })({
-  does: 'the last so many delivered messages of a type come once more, at once; a link remembers eight of each type. Not proposals and snapshots: they arrive once',
+  does: 'delivers the `last` messages of a type again, immediately. A link keeps eight of each type. Proposals and snapshots cannot be repeated',
   apply(world, action) {
     const type = messageTypeNames.indexOf(action.type);
     eachLink(action, (from, to) => world.repeat(from, to, type, action.last));
@@ -40,7 +40,7 @@ const repeat = etcdFault('repeat', {
       messages: counted(action),
     }),
   flag: ([action], nameOf) =>
-    flagOf(
+    faultLabel(
       msg('fault/repeat-flag', 'deliver again: last {count} {type} {arrow}', {
         arrow: arrow(action, nameOf),
         count: action.last,
@@ -52,7 +52,7 @@ const repeat = etcdFault('repeat', {
   line: (action, literal) =>
     `repeat(${literal(action.from)}, ${literal(action.to)}, ${literal(action.type)}, ${action.last})`,
   verbs: {
-    /** Delivers once more the last messages of a type that these links delivered (up to 8 of each link), at once. */
+    /** Immediately delivers the last messages of a type on these links again (up to 8 per link). */
     repeat(this: VerbHost, from: MachineList, to: MachineList, type: MessageTypeName, last = 1): void {
       this.inject({ kind: 'repeat', from, to, type, last });
     },
@@ -67,7 +67,7 @@ const forge = etcdFault('forge', {
   reaches: aMember,
   percent: wholeNumber(1, 100),
 })({
-  does: "somebody in the members' network recorded the last so many messages of a type and brings them now to `reaches`, whole or only the first `percent` of their bytes. He records, repeats, redirects and cuts; he can't write one: members believe what a peer says, as etcd's do, and TLS is there so that nobody else says it",
+  does: 'an attacker replays the `last` messages of a type to the member `reaches`, whole or truncated to `percent` of their bytes. The attacker cannot craft messages: as in etcd, members trust their peers and rely on TLS',
   apply: (world, action) =>
     world.forge(action.from, action.to, messageTypeNames.indexOf(action.type), action),
   describe: (action, nameOf) => {
@@ -76,13 +76,13 @@ const forge = etcdFault('forge', {
     return truncated(
       action.percent,
       action.last === 1
-        ? msg('fault/forge-one', 'forge: the last {messages} from {from} to {to} comes to {reaches}', {
+        ? msg('fault/forge-one', 'forge: the last {messages} from {from} to {to} is replayed to {reaches}', {
             messages,
             from,
             to,
             reaches,
           })
-        : msg('fault/forge-many', 'forge: the last {messages} from {from} to {to} come to {reaches}', {
+        : msg('fault/forge-many', 'forge: the last {messages} from {from} to {to} are replayed to {reaches}', {
             messages,
             from,
             to,
@@ -93,10 +93,10 @@ const forge = etcdFault('forge', {
   flag: ([action], nameOf) => {
     const [from, to, reaches] = [nameOf(action.from), nameOf(action.to), nameOf(action.reaches)];
     const { type } = action;
-    return flagOf(
+    return faultLabel(
       truncated(
         action.percent,
-        msg('fault/forge-flag', 'forged: {type} {from} \u2192 {to} comes to {reaches}', {
+        msg('fault/forge-flag', 'forged: {type} {from} \u2192 {to} replayed to {reaches}', {
           type,
           from,
           to,
@@ -113,7 +113,10 @@ const forge = etcdFault('forge', {
   line: ({ from, to, type, last, reaches, percent: share }, literal) =>
     `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
   verbs: {
-    /** What `from` sent to `to` comes once more: to whom it was for or to somebody else, whole or cut. */
+    /**
+     * Replays the last messages that `from` sent to `to`, optionally truncated or redirected to another
+     * member.
+     */
     forge(
       this: VerbHost,
       from: MachineRef,

@@ -1,4 +1,7 @@
-/** The gateway's process in the worker thread: the gRPC and HTTP endpoints of `detcd serve`, on a remote member. */
+/**
+ * The gateway's process in the worker thread: the gRPC and HTTP endpoints of `detcd serve`, on a remote
+ * member.
+ */
 import http from 'node:http';
 import net from 'node:net';
 import { requestKinds } from '../../../../core/api/rpcs.ts';
@@ -7,24 +10,24 @@ import { nsPerMs } from '../../../../core/limits.ts';
 import { RequestFailure } from '../../../../core/serve/config/errors.ts';
 import { Credentials, LeaderMonitor, memberMethods } from '../../../../core/serve/endpoints/grpc.ts';
 import { GrpcServer, prefixBytes } from '../../../../core/serve/endpoints/grpc_server.ts';
-import { Gateway, HttpFace, Origins } from '../../../../core/serve/endpoints/http.ts';
+import { Gateway, HttpRouter, OriginPolicy } from '../../../../core/serve/endpoints/http.ts';
 import { LockGateway, lockMethods } from '../../../../core/serve/endpoints/lock.ts';
-import { addHostFigures, MemberMetrics } from '../../../../core/serve/endpoints/metrics.ts';
-import { V2Face } from '../../../../core/serve/endpoints/v2.ts';
+import { addHostMetrics, MemberMetrics } from '../../../../core/serve/endpoints/metrics.ts';
+import { V2Handler } from '../../../../core/serve/endpoints/v2.ts';
 import {
   type ServedMember,
   type ServedState,
   type ServedV2Watcher,
-  watchWindowAnswers,
+  watchWindowResponses,
 } from '../../../../core/serve/host/member_host.ts';
 import { ResponseScheduler, UnreadResponses } from '../../../../core/serve/host/responses.ts';
 import { V2Error } from '../../../../core/store/v2/event.ts';
 import type { GrpcDescriber } from '../../../runtimes/node/calls.ts';
 import type { NodeProcess } from '../../../runtimes/node/process.ts';
-import { commandText, responseText } from '../checkers/history/call_words.ts';
-import { type EtcdResponse, isJudged } from '../checkers/history/etcd_history.ts';
+import { commandText, responseText } from '../checkers/history/call_format.ts';
+import { type EtcdResponse, isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import type { StreamFrame } from '../streams.ts';
-import type { MemberCalls, V2AnswerData, V2ErrorData } from './member_calls.ts';
+import type { MemberCalls, V2ResultData, V2ErrorData } from './member_calls.ts';
 
 /** Listens on port 2379. */
 export function startEtcdGateway(process: NodeProcess): void {
@@ -35,14 +38,14 @@ export function startEtcdGateway(process: NodeProcess): void {
   const monitor = new LeaderMonitor(host.member, config.electionMs);
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
   const grpc = new GrpcServer(methods, metrics.calls.of, Infinity, host.scheduler);
-  addHostFigures(metrics, host, monitor);
+  addHostMetrics(metrics, host, monitor);
   const gateway = new Gateway(host, credentials, new LockGateway(host));
-  const routes = new HttpFace({
+  const routes = new HttpRouter({
     host,
-    origins: new Origins(['*'], ['*']),
+    origins: new OriginPolicy(['*'], ['*']),
     gateway,
     metrics,
-    v2: new V2Face(host),
+    v2: new V2Handler(host),
   });
   const http1 = http.createServer((request, response) => routes.handle(request, response));
   const accept = (socket: net.Socket): void => {
@@ -69,7 +72,7 @@ function createRemoteMember(
     }),
     config: { ...config, ids: { foreign: call.foreignId } },
     clock: { wallNs: () => BigInt(process.wallMs) * BigInt(nsPerMs) },
-    figures: metrics.requests,
+    metrics: metrics.requests,
     scheduler: new ResponseScheduler(),
     unread: new UnreadResponses(),
     get state() {
@@ -92,11 +95,11 @@ function createRemoteMember(
       ),
     openWatch(sink, token) {
       const onFrame = process.register((frame: StreamFrame) => {
-        if (frame.kind === 'response') sink.onAnswer(frame.response);
+        if (frame.kind === 'response') sink.onResponse(frame.response);
         else if (frame.kind === 'closed') sink.onClosed(frame.reason);
       });
       const stream = call.createStream(onFrame);
-      send.sendFrame(stream, { kind: 'open', window: watchWindowAnswers, token });
+      send.sendFrame(stream, { kind: 'open', window: watchWindowResponses, token });
       return {
         request: (request) => send.sendFrame(stream, { kind: 'request', request }),
         taken: (count) => send.sendFrame(stream, { kind: 'taken', count }),
@@ -149,8 +152,8 @@ function createRemoteV2(process: NodeProcess): Pick<ServedMember, 'requestV2' | 
       new Promise((resolve) =>
         send.requestV2(
           request,
-          process.registerOnce((answer: V2AnswerData) =>
-            resolve(answer.kind === 'error' ? toV2Error(answer) : answer),
+          process.registerOnce((result: V2ResultData) =>
+            resolve(result.kind === 'error' ? toV2Error(result) : result),
           ),
         ),
       ),
@@ -183,7 +186,7 @@ export const describeEtcdCall: GrpcDescriber = (path, requestBytes, responseByte
   if (kind === undefined) return null;
   try {
     const request = decodeRequest(kind, requestBytes.subarray(prefixBytes));
-    if (!isJudged(request)) return null;
+    if (!isCheckedRequest(request)) return null;
     if (responseBytes === undefined) return commandText(request);
     return responseText(request, decodeResponse(kind, responseBytes.subarray(prefixBytes)) as EtcdResponse);
   } catch {

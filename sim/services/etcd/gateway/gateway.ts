@@ -1,6 +1,6 @@
 /**
- * Port 2379 of the simulated members, for programs that use real etcd clients. The gateway is a second process on
- * each member's machine, which pauses and ends with the member.
+ * Port 2379 of the simulated members, for programs that use real etcd clients. The gateway is a second
+ * process on each member's machine, which pauses and ends with the member.
  *
  *     program --TCP--> endpoints.ts (worker thread) --> member_calls.ts (the world's thread) --> the member
  *                                                        +--> recorder.ts --> the cluster's history
@@ -34,7 +34,7 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
   const serving = new Set<number>();
   let isAccepting = true;
   const start = (machine: MemberProcess): void => {
-    const host = new ProcessHost(world, machine, () => machine.endAtOnce(machine.cause));
+    const host = new ProcessHost(world, machine, () => machine.kill(machine.cause));
     serving.add(machine.number);
     host.onEnd(() => serving.delete(machine.number));
     host.post(() =>

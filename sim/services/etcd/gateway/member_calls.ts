@@ -1,6 +1,7 @@
 /**
- * What the endpoints in the worker can ask of their member. Requests and watches enter the member like those of the
- * workload's clients, so the same invariants check them. Each response is a turn of the gateway's process.
+ * The calls that the endpoints in the worker can make on their member. Requests and watches enter the member
+ * like those of the workload's clients, so the same invariants check them. Each response is a turn of the
+ * gateway's process.
  */
 import { type ErrorResponse, errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
@@ -8,7 +9,7 @@ import type { ByteString } from '../../../../core/base/bytes.ts';
 import { type NodeId, requestId } from '../../../../core/base/ids.ts';
 import { backupRefusal } from '../../../../core/serve/host/backup.ts';
 import type { ServedMember } from '../../../../core/serve/host/member_host.ts';
-import type { V2Answer } from '../../../../core/server/ports.ts';
+import type { V2Result } from '../../../../core/server/ports.ts';
 import type { MemberState } from '../../../../core/server/state.ts';
 import type { V2Error } from '../../../../core/store/v2/event.ts';
 import { readV2, type V2Request } from '../../../../core/store/v2/request.ts';
@@ -25,8 +26,8 @@ export type MemberCalls = ReturnType<typeof createMemberCalls>;
 /** A V2Error as data, because cloning an error drops its fields. */
 export type V2ErrorData = { readonly kind: 'error' } & Pick<V2Error, 'code' | 'reason' | 'index'>;
 
-/** A `V2Answer` as data. */
-export type V2AnswerData = Exclude<V2Answer, { readonly kind: 'error' }> | V2ErrorData;
+/** The result of a v2 request as plain data. */
+export type V2ResultData = Exclude<V2Result, { readonly kind: 'error' }> | V2ErrorData;
 
 const errorData = ({ code, reason, index }: V2Error): V2ErrorData => ({ kind: 'error', code, reason, index });
 
@@ -52,7 +53,7 @@ export function createMemberCalls(
     ): void {
       if (!isAccepting()) return;
       if (!machine.takesConnections) return process.post(callback, errors.stopped);
-      // The liveness checks tell pending requests apart by this id.
+      // The liveness checks identify pending requests by this id.
       const operation = process.host.world.nextOperationId();
       const complete = recorder.begin(operation, machine, request, token);
       const respond = (response: ClientResponse): void => {
@@ -130,9 +131,9 @@ function v2Calls(process: RemoteProcess, machine: MemberProcess, isAccepting: ()
   /** By the callback that announces their events. */
   const watchers = new Map<CallbackId, V2Watcher>();
   return {
-    requestV2(request: V2Request, callback: CallbackId<[V2AnswerData]>): void {
-      const respond = (answer: V2Answer): void =>
-        process.post(callback, answer.kind === 'error' ? errorData(answer.error) : answer);
+    requestV2(request: V2Request, callback: CallbackId<[V2ResultData]>): void {
+      const respond = (result: V2Result): void =>
+        process.post(callback, result.kind === 'error' ? errorData(result.error) : result);
       if (isAccepting() && !machine.v2Request(process.host.world.nextOperationId(), request, respond))
         respond({ kind: 'refused', reason: errors.stopped });
     },

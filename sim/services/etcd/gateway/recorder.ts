@@ -1,8 +1,9 @@
 /**
  * Records what passes the gateways in the cluster's history, so that etcd's checkers also cover real clients.
  *
- * A call lasts from its arrival at the member until the member's response. That lies within the interval that the
- * program sees, and each retry is a call of its own, so the history holds whatever the client library does.
+ * A call lasts from its arrival at the member until the member's response. That lies within the interval that
+ * the program sees, and each retry is a call of its own, so the history holds whatever the client library
+ * does.
  */
 import { outcomeOf } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
@@ -13,14 +14,14 @@ import { isReadOnly } from '../../../../core/client/calls.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { RecordedCall, RecordedWatch } from '../call_history.ts';
 import { isAboutAuth } from '../checkers/auth.ts';
-import { isJudged } from '../checkers/history/etcd_history.ts';
+import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import type { Cluster } from '../cluster.ts';
 import type { MemberProcess } from '../process.ts';
 
 /** Records the calls of all gateways of a cluster. */
 export class GatewayRecorder {
   readonly cluster: Cluster;
-  /** By operation id, the trace event that delivered the request. */
+  /** By operation id: the trace event that delivered the request. */
   private readonly arrivals = new Map<number, number>();
   private readonly usersByToken = new Map<ByteString | undefined, RecordedCall['user']>();
 
@@ -68,7 +69,7 @@ export class GatewayRecorder {
       this.arrivals.set(call.id, machine.cause);
       return call;
     };
-    const call = isJudged(request)
+    const call = isCheckedRequest(request)
       ? add(history.calls, request)
       : isAboutAuth(request)
         ? add(history.authCalls, request)
@@ -94,7 +95,7 @@ function classify(request: ClientRequest, response: ClientResponse): Outcome {
 export class WatchRecorder {
   private readonly cluster: Cluster;
   private readonly client: string;
-  /** A member responds to creations in their order. */
+  /** The pending create requests. A member responds to them in order. */
   private readonly requested: Pick<RecordedWatch, 'request' | 'callNs' | 'callSequence'>[] = [];
   /** By watch id, with the events of an incomplete fragmented response. */
   private readonly active = new Map<

@@ -1,6 +1,6 @@
 /**
- * Requests and answers as JSON: in history files (docs/reference/checkers.md, "The form of a history") and in the texts of a trace. Keys and values are text
- * there, lease ids decimal text, and what is as it comes anyway is left out:
+ * Converts requests and responses to and from the JSON used in history files (see docs/reference/checkers.md)
+ * and traces. Keys and values are strings, lease ids are decimal strings, and default values are omitted:
  *
  *     { kind: 'put', put: { key, value, lease: 7n } }       {"kind":"put","key":"x","value":"1","lease":"7"}
  *     { kind: 'lease_grant', lease_grant: { TTL: 10 } }     {"kind":"leaseGrant","lease":"0","ttl":10}
@@ -38,7 +38,7 @@ import {
 } from './etcd_history.ts';
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 
-/** Of a txn's compares, of sorted ranges, and of kinds: the names in JSON, and etcd's. */
+/** Map etcd's enum names to their JSON names. */
 const targetNames = {
   VALUE: 'value',
   VERSION: 'version',
@@ -67,12 +67,12 @@ const kindNames = {
   compact: 'compact',
 } as const;
 
-/** What JSON calls a kind of request or answer. */
+/** The JSON name of a request's or response's kind. */
 export function kindText({ kind }: EtcdRequest | EtcdResponse): string {
   return kind === 'error' ? kind : kindNames[kind];
 }
 
-/** What is left out where it says nothing. */
+/** Returns a field to spread into an object, or null to omit it. */
 function unless<Value>(nothing: boolean, name: string, value: Value): Readonly<Record<string, Value>> | null {
   return nothing ? null : { [name]: value };
 }
@@ -130,7 +130,7 @@ function putJson({ key, value, lease = noLease, prev_kv, ignore_lease, ignore_va
     key: toText(key),
     value: value === undefined ? '' : toText(value),
     ...unless(prev_kv !== true, 'prevKv', true),
-    // A put that keeps something always says whether it has a lease.
+    // A put with ignore_value or ignore_lease always includes its lease.
     ...unless(lease === noLease && !keeps, 'lease', String(lease)),
     ...unless(ignore_value !== true, 'ignoreValue', true),
     ...unless(ignore_lease !== true, 'ignoreLease', true),
@@ -141,7 +141,7 @@ function rangeJson(range: RangeRequest): Json {
   const { limit = 0, revision = 0, sort_order = 'NONE', sort_target = 'KEY' } = range;
   const { min_mod_revision = 0, max_mod_revision = 0 } = range;
   const { min_create_revision = 0, max_create_revision = 0 } = range;
-  // Key order, ascending, is what comes anyway.
+  // Ascending key order is the default.
   const isSorted = sort_order === 'DESCEND' || (sort_order === 'ASCEND' && sort_target !== 'KEY');
   return {
     kind: 'range',
@@ -169,7 +169,7 @@ function compareJson(compare: Compare): Json {
   };
 }
 
-/** What a compare gives: text for a value, a lease id as text, else a number. */
+/** A compare's operand: a string for a value or a lease id, otherwise a number. */
 export function operandOf(compare: Compare): string | number {
   switch (compare.target) {
     case 'VALUE':
@@ -185,7 +185,7 @@ export function operandOf(compare: Compare): string | number {
   }
 }
 
-/** The answer to a request, which says what was asked for. */
+/** Converts a response to JSON. The request determines which optional fields apply. */
 export function responseJson(request: EtcdRequest, response: EtcdResponse): Json {
   if (response.kind === 'error') return response;
   const { revision, raft_term } = headerOf(response) ?? {};
@@ -196,12 +196,12 @@ export function responseJson(request: EtcdRequest, response: EtcdResponse): Json
   };
 }
 
-/** Without its header, as it stands in a txn's. */
+/** Converts a response without its header, as it appears inside a txn response. */
 function resultJson(request: EtcdRequest | undefined, response: EtcdResponse): Json {
   switch (response.kind) {
     case 'range': {
       const { kvs, count, more } = response.range;
-      // What shows all there is can't say otherwise.
+      // Omit `more` if the range returned every key.
       const isPlain = more === undefined || (!more && kvs.length === count);
       return {
         kind: 'range',
@@ -215,8 +215,8 @@ function resultJson(request: EtcdRequest | undefined, response: EtcdResponse): J
       return { kind: 'put', ...unless(found === undefined, 'prevKv', found && pairJson(found)) };
     }
     case 'delete_range': {
-      const asked = request?.kind === 'delete_range' && request.delete_range.prev_kv;
-      const found = foundByDelete(response.delete_range, asked);
+      const isRequested = request?.kind === 'delete_range' && request.delete_range.prev_kv;
+      const found = foundByDelete(response.delete_range, isRequested);
       const { deleted } = response.delete_range;
       return {
         kind: 'deleteRange',
@@ -264,7 +264,7 @@ function pairJson({ key, value, mod_revision, create_revision, version, lease }:
 
 // --- reading
 
-// Fields of every kind, by what is in them.
+// The allowed fields of each kind of object.
 const putFlags = ['prevKv', 'ignoreValue', 'ignoreLease'];
 const putFields = ['kind', 'key', 'value', 'lease', ...putFlags];
 const rangeFlags = { serializable: 'serializable', countOnly: 'count_only', keysOnly: 'keys_only' } as const;
@@ -294,7 +294,7 @@ const pairFields = ['key', 'value', 'lease', 'modRevision', 'createRevision', 'v
 const requestKinds = Object.values(kindNames);
 const operationKinds = ['put', 'range', 'deleteRange', 'txn'] as const;
 
-/** Names of JSON by etcd's, the other way round. */
+/** Reads a JSON enum name and returns etcd's name for it. */
 function oneOf<Name extends string>(
   fields: Fields,
   field: string,
@@ -310,7 +310,7 @@ export function readRequest(fields: Fields): EtcdRequest {
     case 'leaseGrant': {
       fields.refuseOthers(['kind', 'lease', 'ttl']);
       const ID = leaseOf(fields, 'lease');
-      // Not every recorder knows for how long.
+      // Not every recorder logs the TTL.
       const grant = fields.has('ttl') ? { ID, TTL: fields.integer('ttl') } : { ID };
       return { kind: 'lease_grant', lease_grant: grant as LeaseGrantRequest };
     }
@@ -328,10 +328,10 @@ export function readRequest(fields: Fields): EtcdRequest {
   }
 }
 
-/** 64 bits, as decimal text. */
+/** Reads a 64-bit lease id from a decimal string. */
 export function leaseOf(fields: Fields, name: string): LeaseId {
   const text = fields.text(name);
-  return /^-?\d+$/.test(text) ? BigInt(text) : fields.fail(name, 'a lease id, digits as text');
+  return /^-?\d+$/.test(text) ? BigInt(text) : fields.fail(name, 'a lease id as a string of digits');
 }
 
 function bytesOf(fields: Fields, name: string): ByteString {
@@ -357,14 +357,14 @@ function readOperation(fields: Fields): RequestOp {
   const keys = range_end === undefined ? { key } : { key, range_end };
   if (kind === 'range') return { kind: 'range', range: readRange(fields, keys) };
   fields.refuseOthers(deleteFields);
-  const asksForPairs = fields.has('prevKv') && fields.flag('prevKv');
-  return { kind: 'delete_range', delete_range: asksForPairs ? { ...keys, prev_kv: true } : keys };
+  const wantsPrevKv = fields.has('prevKv') && fields.flag('prevKv');
+  return { kind: 'delete_range', delete_range: wantsPrevKv ? { ...keys, prev_kv: true } : keys };
 }
 
 function readPut(fields: Fields, key: ByteString): PutRequest {
   fields.refuseOthers(putFields);
   const value = bytesOf(fields, 'value');
-  // Most are no more than that.
+  // Fast path: most puts have only a key and a value.
   if (!fields.has('lease') && !putFlags.some((name) => fields.has(name))) return { key, value };
   const lease = fields.has('lease') ? leaseOf(fields, 'lease') : noLease;
   const [prev_kv, ignore_value, ignore_lease] = putFlags.map((name) => fields.has(name) && fields.flag(name));
@@ -378,7 +378,10 @@ function readPut(fields: Fields, key: ByteString): PutRequest {
   };
 }
 
-/** Adds to `keys`, for a spread makes every object one of a shape of its own: checkers, which read all of them, pay for that. */
+/**
+ * Mutates `keys` instead of spreading it. A spread would give each object its own V8 shape, which slows down
+ * the checkers.
+ */
 function readRange(fields: Fields, keys: RangeRequest): RangeRequest {
   fields.refuseOthers(rangeFields);
   const range = keys as unknown as Record<string, unknown>;
@@ -387,7 +390,7 @@ function readRange(fields: Fields, keys: RangeRequest): RangeRequest {
     const value = fields.has(name) ? fields.integer(name) : 0;
     if (value !== 0) range[own] = value;
   }
-  // Key order, ascending, is what comes anyway.
+  // Ascending key order is the default.
   const target = fields.has('sortTarget') ? oneOf<SortTarget>(fields, 'sortTarget', sortTargetNames) : 'KEY';
   const order = fields.has('sortOrder') ? oneOf(fields, 'sortOrder', sortOrderNames) : 'NONE';
   if (order === 'DESCEND' || (order === 'ASCEND' && target !== 'KEY')) range['sort_order'] = order;
@@ -428,7 +431,7 @@ function pairOf(fields: Fields): Pair {
   const integer = (name: string): number | undefined => (fields.has(name) ? fields.integer(name) : undefined);
   const [mod_revision, create_revision] = [integer('modRevision'), integer('createRevision')];
   const version = integer('version');
-  // Most often all is known. Not by spreading, see `readRange`.
+  // Fast path: usually all fields are present. See `readRange` for why this avoids a spread.
   if (
     mod_revision !== undefined &&
     create_revision !== undefined &&
@@ -445,7 +448,7 @@ function pairOf(fields: Fields): Pair {
 }
 
 const responseKinds = [...requestKinds, 'error'] as const;
-/** What every answer may tell. */
+/** The fields that every response may have. */
 const headerFields = ['kind', 'revision', 'term'];
 const responseFields = {
   put: [...headerFields, 'prevKv'],
@@ -459,7 +462,7 @@ const responseFields = {
   error: [...headerFields, 'error'],
 } as const;
 
-/** Reads the answer to a request. */
+/** Reads the response to a request. */
 export function readResponse(fields: Fields, request: EtcdRequest | undefined): EtcdResponse {
   const kind = fields.oneOf('kind', responseKinds);
   fields.refuseOthers(responseFields[kind]);
@@ -524,16 +527,19 @@ function readHeader(fields: Fields): Header | null {
   return raft_term === undefined ? { revision } : { revision, raft_term };
 }
 
-/** What a put found: a pair; null in JSON if there was none; left out if nobody asked, or knows. */
+/**
+ * Reads a put's previous pair. In JSON it is null if there was none, and omitted if it was not requested or
+ * is unknown.
+ */
 function readFound(fields: Fields, request: EtcdRequest | undefined): { readonly prev_kv?: Pair | null } {
   const prev_kv = readBefore(fields, request?.kind === 'put' && request.put.prev_kv);
   return prev_kv === undefined ? {} : { prev_kv };
 }
 
-/** What `pairBefore` reads. */
-function readBefore(fields: Fields, asked: boolean | undefined): Pair | null | undefined {
+/** Reads `prevKv` in the encoding that `pairBefore` decodes. */
+function readBefore(fields: Fields, isRequested: boolean | undefined): Pair | null | undefined {
   if (fields.has('prevKv')) return readPair(fields.child('prevKv'));
-  return asked === true && !fields.isNull('prevKv') ? null : undefined;
+  return isRequested === true && !fields.isNull('prevKv') ? null : undefined;
 }
 
 // --- watches
@@ -570,9 +576,9 @@ export function watchResponseJson(
   };
 }
 
-function eventJson(event: WatchEvent, asksForPairs: boolean | undefined): Json {
+function eventJson(event: WatchEvent, wantsPrevKv: boolean | undefined): Json {
   const { type, kv, is_create } = event;
-  const before = pairBefore(event, asksForPairs);
+  const before = pairBefore(event, wantsPrevKv);
   return {
     type: eventNames[type],
     ...(type === 'PUT' ? pairJson(kv) : { key: toText(kv.key), value: '', modRevision: kv.mod_revision }),
@@ -602,10 +608,10 @@ export function readWatchRequest(fields: Fields): WatchCreateRequest {
 
 const watchResponseKinds: readonly WatchResponseKind[] = ['created', 'events', 'progress', 'canceled'];
 
-/** Reads a response on the watch that a request began. */
+/** Reads one response of the watch that the request created. */
 export function readWatchResponse(fields: Fields, { prev_kv }: WatchCreateRequest): ReceivedResponse {
   fields.refuseOthers(['kind', 'revision', 'at', 'events', 'compactRevision', 'fragment']);
-  const [ns, sequence] = fields.moment('at');
+  const [ns, sequence] = fields.timestamp('at');
   const kind = fields.oneOf('kind', watchResponseKinds);
   const revision = fields.integer('revision');
   const events = fields.has('events')
@@ -624,7 +630,7 @@ export function readWatchResponse(fields: Fields, { prev_kv }: WatchCreateReques
 
 const eventFields = [...pairFields, 'type', 'isCreate', 'prevKv'];
 
-function readEvent(fields: Fields, asksForPairs: boolean | undefined): WatchEvent {
+function readEvent(fields: Fields, wantsPrevKv: boolean | undefined): WatchEvent {
   fields.refuseOthers(eventFields);
   const type = oneOf<EventType>(fields, 'type', eventNames);
   const pair = pairOf(fields);
@@ -632,7 +638,7 @@ function readEvent(fields: Fields, asksForPairs: boolean | undefined): WatchEven
   return {
     type,
     kv: pair as WatchEvent['kv'],
-    prev_kv: readBefore(fields, asksForPairs),
+    prev_kv: readBefore(fields, wantsPrevKv),
     is_create: fields.has('isCreate') ? fields.flag('isCreate') : undefined,
   };
 }

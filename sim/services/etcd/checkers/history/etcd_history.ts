@@ -1,9 +1,10 @@
 /**
- * The calls and watches of etcd's clients, as checkers read them. Requests and responses are those of etcd's API (core/api), as they were sent
- * and received: keys and values are bytes, lease ids have 64 bits. Answers may be partial, for other systems and old logs leave out revisions.
- * Their bodies are nested as they came, so that no call is copied. To put a million of them into the columns of the store's check takes a few
- * hundredths of a second longer than with flat ones. How they read as text, in files and for people, is for `call_json.ts` and
- * `call_words.ts` to say.
+ * The calls and watches of etcd clients, as the checkers read them.
+ *
+ * Requests and responses have the types of etcd's API (core/api): keys and values are bytes, and lease ids
+ * have 64 bits. Responses may be partial, because other systems and old logs omit revisions. Bodies stay
+ * nested as they arrived, so recording a call copies nothing. `call_json.ts` and `call_format.ts` convert
+ * them to text.
  */
 import type {
   Compare,
@@ -23,15 +24,15 @@ import type { ByteString } from '../../../../../core/base/bytes.ts';
 import type { ErrorName } from '../../../../../core/api/errors.ts';
 import type { Operation } from '../../../../checkers/history/operation.ts';
 
-/** All that was recorded of a run from the outside, and what its members' disks said afterwards. */
+/** Everything that clients observed in a run, and optionally what the members' disks held afterwards. */
 export interface EtcdHistory {
   readonly operations: readonly EtcdOperation[];
   readonly watches: readonly WatchRecord[];
-  /** What was asked about users and roles, and of whom. Absent: nobody wrote it down. */
+  /** The operations that involve auth, with their users. Absent if not recorded. */
   readonly auth?: readonly AuthOperation[];
-  /** What the members' WALs hold in the end. Absent: nobody looked. */
+  /** The final content of the members' WALs. Absent if not collected. */
   readonly persisted?: readonly PersistedEntry[];
-  /** Absent: the members' clocks ran as they should. */
+  /** The bound on clock drift. Absent if the members' clocks ran at the correct rate. */
   readonly clocks?: ClockBound;
 }
 
@@ -39,20 +40,23 @@ export type EtcdOperation = Operation<EtcdRequest, EtcdResponse>;
 
 export type SignIn = Extract<ClientRequest, { readonly kind: 'authenticate' }>;
 
-/** Something that rests on users and roles, or is about them. */
+/** A request that changes, queries or depends on users and roles. */
 export interface AuthInput {
-  /** Who the client was signed in as; null: nobody. */
+  /** The user that the client authenticated as, or null. */
   readonly user: ByteString | null;
-  /** With this password. Absent: nobody wrote it down. */
+  /** The password that it used. Absent if not recorded. */
   readonly password?: ByteString;
   readonly request: AuthRequest | SignIn | RequestOp;
 }
 
-/** The answer, or why the request was refused. */
+/** The response, or the error with which the request was rejected. */
 export type AuthOutput = SuccessResponse | ErrorName;
 export type AuthOperation = Operation<AuthInput, AuthOutput>;
 
-/** How fast and how slow a member's clock may have run, in parts per million; a million slow: it stood still. */
+/**
+ * The maximum drift of a member's clock, in parts per million. A `slowPpm` of one million means a frozen
+ * clock.
+ */
 export interface ClockBound {
   readonly fastPpm: number;
   readonly slowPpm: number;
@@ -66,7 +70,7 @@ export interface PersistedEntry {
 
 // --- requests
 
-const judgedKinds = [
+const checkedKinds = [
   'put',
   'range',
   'delete_range',
@@ -77,38 +81,41 @@ const judgedKinds = [
   'compact',
 ] as const;
 
-/** The requests that are judged: those that change or show keys and leases. */
-export type EtcdRequest = Extract<ClientRequest, { readonly kind: (typeof judgedKinds)[number] }>;
+/** The requests that are checked: those that read or change keys and leases. */
+export type EtcdRequest = Extract<ClientRequest, { readonly kind: (typeof checkedKinds)[number] }>;
 
-export function isJudged(request: ClientRequest): request is EtcdRequest {
-  return (judgedKinds as readonly string[]).includes(request.kind);
+export function isCheckedRequest(request: ClientRequest): request is EtcdRequest {
+  return (checkedKinds as readonly string[]).includes(request.kind);
 }
 
-/** Whether a put leaves alone some of what its key holds: then the key must exist, or else it is refused. */
+/** Whether a put keeps the key's value or lease. Such a put fails if the key does not exist. */
 export function keepsSomething({ ignore_value, ignore_lease }: PutRequest): boolean {
   return ignore_value === true || ignore_lease === true;
 }
 
-/** Whether a put sets its key to a value, whatever it held, and attaches it to no lease. */
+/** Whether a put sets its key unconditionally and without a lease. */
 export function isBlindPut(put: PutRequest): boolean {
   return (put.lease === undefined || put.lease === noLease) && !keepsSomething(put);
 }
 
-/** Answered from one member's state, which may be behind: a serializable range, or a txn of nothing else (etcd: Txn). */
+/**
+ * Whether a request is served from one member's possibly stale state: a serializable range, or a txn with
+ * only such ranges (etcd: Txn).
+ */
 export function isLocalRead(request: EtcdRequest): boolean {
   if (request.kind === 'range') return request.range.serializable === true;
   if (request.kind !== 'txn') return false;
   return [...request.txn.success, ...request.txn.failure].every(isLocalRead);
 }
 
-// --- answers
+// --- responses
 
 export type KeyValue = RangeResponse['kvs'][number];
 /** 64 bits. */
 export type LeaseId = KeyValue['lease'];
 export const noLease: LeaseId = 0n;
 
-/** A key with what is known of it: numbers that are not known are absent. */
+/** A key-value pair. Unknown metadata is absent. */
 export type Pair = Pick<KeyValue, 'key' | 'value'> & Partial<KeyValue>;
 
 export interface Header {
@@ -116,49 +123,55 @@ export interface Header {
   readonly raft_term?: number;
 }
 
-interface Answered {
+interface WithHeader {
   readonly header?: Header;
 }
 
-export interface RangeAnswer extends Answered {
+export interface RangeResult extends WithHeader {
   readonly kvs: readonly Pair[];
   readonly count?: number;
   readonly more?: boolean;
 }
 
-export interface PutAnswer extends Answered {
-  /** Absent where it was asked for: there was none. Null: it was asked for, and the answer is not known. */
+export interface PutResult extends WithHeader {
+  /** If the previous pair was requested: absent means there was none, and null means it is unknown. */
   readonly prev_kv?: Pair | null;
 }
 
-export interface DeleteRangeAnswer extends Answered {
+export interface DeleteRangeResult extends WithHeader {
   readonly deleted: number;
-  /** Of interest only where it was asked for. */
+  /** Meaningful only if the request set `prev_kv`. */
   readonly prev_kvs?: readonly Pair[];
 }
 
-export interface TxnAnswer extends Answered {
+export interface TxnResult extends WithHeader {
   readonly succeeded: boolean;
   readonly responses: readonly EtcdResponse[];
 }
 
-/** What the store itself answers with an error: certainly without effect, and it says something about the state. By etcd's names (core/api/errors.ts). */
+/**
+ * Errors that the store itself returns, by etcd's names (core/api/errors.ts). The request had no effect, but
+ * the error reveals something about the state.
+ */
 export const storeErrors = ['compacted', 'futureRevision', 'leaseNotFound', 'leaseExists'] as const;
 export type StoreError = (typeof storeErrors)[number];
 
-/** An answer of the API, or what is known of it. A compaction's revision means nothing (etcd's robustness suite ignores it, too). */
+/**
+ * An API response, possibly partial. A compaction's header revision is ignored, as in etcd's robustness
+ * suite.
+ */
 export type EtcdResponse =
-  | { readonly kind: 'range'; readonly range: RangeAnswer }
-  | { readonly kind: 'put'; readonly put: PutAnswer }
-  | { readonly kind: 'delete_range'; readonly delete_range: DeleteRangeAnswer }
-  | { readonly kind: 'txn'; readonly txn: TxnAnswer }
+  | { readonly kind: 'range'; readonly range: RangeResult }
+  | { readonly kind: 'put'; readonly put: PutResult }
+  | { readonly kind: 'delete_range'; readonly delete_range: DeleteRangeResult }
+  | { readonly kind: 'txn'; readonly txn: TxnResult }
   | {
       readonly kind: 'lease_grant';
-      readonly lease_grant: Answered & { readonly ID?: LeaseId; readonly TTL?: number };
+      readonly lease_grant: WithHeader & { readonly ID?: LeaseId; readonly TTL?: number };
     }
-  | { readonly kind: 'lease_revoke'; readonly lease_revoke: Answered }
-  | { readonly kind: 'lease_keep_alive'; readonly lease_keep_alive: Answered & { readonly TTL: number } }
-  | { readonly kind: 'compact'; readonly compact: Answered }
+  | { readonly kind: 'lease_revoke'; readonly lease_revoke: WithHeader }
+  | { readonly kind: 'lease_keep_alive'; readonly lease_keep_alive: WithHeader & { readonly TTL: number } }
+  | { readonly kind: 'compact'; readonly compact: WithHeader }
   | { readonly kind: 'error'; readonly error: StoreError };
 
 export function headerOf(response: EtcdResponse | SuccessResponse): Header | undefined {
@@ -173,7 +186,7 @@ export function headerOf(response: EtcdResponse | SuccessResponse): Header | und
       return response.delete_range.header;
     default: {
       // The kind names the one other property, which TypeScript can't follow through a union.
-      const bodies = response as unknown as Readonly<Record<string, Answered | undefined>>;
+      const bodies = response as unknown as Readonly<Record<string, WithHeader | undefined>>;
       return bodies[response.kind]?.header;
     }
   }
@@ -183,21 +196,24 @@ export function revisionOf(response: EtcdResponse | SuccessResponse): number | u
   return headerOf(response)?.revision;
 }
 
-/** The pair before a put, or before a watched change; null: there was none. Undefined: nobody asked, or the answer is not known. */
+/**
+ * Returns the pair before a put or a watch event: null if there was none, undefined if it was not requested
+ * or is unknown.
+ */
 export function pairBefore(
   { prev_kv }: Pick<WatchEvent, 'prev_kv'>,
-  asked: boolean | undefined,
+  isRequested: boolean | undefined,
 ): Pair | null | undefined {
-  if (prev_kv === undefined) return asked === true ? null : undefined;
+  if (prev_kv === undefined) return isRequested === true ? null : undefined;
   return prev_kv ?? undefined;
 }
 
-/** The pairs that a delete found; undefined: nobody asked, or the answer is not known. */
+/** Returns the pairs that a delete removed, or undefined if they were not requested or are unknown. */
 export function foundByDelete(
-  { prev_kvs }: DeleteRangeAnswer,
-  asked: boolean | undefined,
+  { prev_kvs }: DeleteRangeResult,
+  isRequested: boolean | undefined,
 ): readonly Pair[] | undefined {
-  return asked !== true && prev_kvs?.length === 0 ? undefined : prev_kvs;
+  return isRequested !== true && prev_kvs?.length === 0 ? undefined : prev_kvs;
 }
 
 /** The lease that a grant made, if that is known. */
@@ -208,7 +224,7 @@ export function grantedLease({ input, outcome }: EtcdOperation): LeaseId | null 
   return lease ? lease : null;
 }
 
-/** The time to live that a grant was answered with, in seconds; else the one that was asked for. */
+/** A grant's TTL in seconds: from the response if known, otherwise from the request. */
 export function grantedTtl({ input, outcome }: EtcdOperation): number | undefined {
   if (input.kind !== 'lease_grant') return undefined;
   const isKnown = outcome.status === 'ok' && outcome.output.kind === 'lease_grant';
@@ -218,8 +234,8 @@ export function grantedTtl({ input, outcome }: EtcdOperation): number | undefine
 const million = 1_000_000;
 
 /**
- * A history as it was promised under a bound on how fast the members' clocks ran, in parts per million: every time to live is as long as
- * the fastest clock made it, for a lease may run out by that clock. For the check of the store, which asks no more of clocks than that.
+ * Shortens every TTL to its real duration on the fastest clock allowed (`fastPpm`, in parts per million),
+ * because a lease may expire by that clock. This is all that the store check needs to know about clocks.
  */
 export function onFastestClock(history: EtcdHistory, fastPpm: number): EtcdHistory {
   if (fastPpm === 0) return history;
@@ -234,12 +250,12 @@ function shortened(operation: EtcdOperation, least: (ttl: number) => number): Et
       ? { kind: 'lease_grant', lease_grant: withLeast(input.lease_grant, least) }
       : input;
   if (outcome.status !== 'ok') return request === input ? operation : { ...operation, input: request };
-  const output = answered(outcome.output, least);
+  const output = withShortenedTtl(outcome.output, least);
   if (request === input && output === outcome.output) return operation;
   return { ...operation, input: request, outcome: { ...outcome, output } };
 }
 
-function answered(output: EtcdResponse, least: (ttl: number) => number): EtcdResponse {
+function withShortenedTtl(output: EtcdResponse, least: (ttl: number) => number): EtcdResponse {
   if (output.kind === 'lease_keep_alive')
     return { kind: output.kind, lease_keep_alive: withLeast(output.lease_keep_alive, least) };
   if (output.kind === 'lease_grant')
@@ -253,7 +269,7 @@ function withLeast<Body extends { readonly TTL?: number }>(body: Body, least: (t
 
 // --- watches
 
-/** One watcher from its creation on, across all streams that carried it, with its responses in the order in which they came. */
+/** One watcher since its creation, across all streams that carried it. Responses are in arrival order. */
 export interface WatchRecord {
   /** Unique among the watches of a history. */
   readonly id: number;
@@ -271,22 +287,22 @@ export interface ReceivedResponse {
   readonly response: WatchResponse;
 }
 
-/** A watch response of the API, or what is known of it. */
+/** A watch response, possibly partial. */
 export interface WatchResponse extends Pick<
   SentWatchResponse,
   'created' | 'canceled' | 'compact_revision' | 'fragment'
 > {
   readonly header: { readonly revision: number };
-  /** None: it tells how far the watcher has come. Null: there were some, which nobody wrote down. */
+  /** Empty for a progress notification. Null if there were events but they were not recorded. */
   readonly events: readonly WatchEvent[] | null;
 }
 
-/** An event of the API, or what is known of it. */
+/** A watch event, possibly partial. */
 export interface WatchEvent {
   readonly type: EventType;
-  /** After a delete: the key, and the delete's revision. */
+  /** For a delete, only the key and the delete's revision. */
   readonly kv: Pair & { readonly mod_revision: number };
-  /** The pair before the change, as in `PutAnswer`. */
+  /** The pair before the change, encoded as in `PutResult`. */
   readonly prev_kv?: Pair | null | undefined;
   /** In logs that leave out create revisions: whether the key did not exist before. */
   readonly is_create?: boolean | undefined;
@@ -300,12 +316,12 @@ export function watchResponseKind({ created, canceled, events }: WatchResponse):
   return events?.length === 0 ? 'progress' : 'events';
 }
 
-/** The revision at which a watch is to begin; 0: with the next change, which a negative one means, too. */
+/** A watch's start revision. 0 means the next change, and so does a negative value. */
 export function startRevisionOf({ start_revision = 0 }: WatchCreateRequest): number {
   return Math.max(0, start_revision);
 }
 
-/** The first key of a watch's range: an empty one stands for the first of all (etcd: Watch). */
+/** The first key of a watch's range. An empty key means the smallest key (etcd: Watch). */
 export function firstKeyOf({ key }: WatchCreateRequest): ByteString {
   return key === '' ? ('\0' as ByteString) : key;
 }
@@ -315,7 +331,7 @@ export function firstKeyOf({ key }: WatchCreateRequest): ByteString {
 /** The range end that means "to the last key" (etcd: WithFromKey). */
 export const toTheEnd = '\0' as ByteString;
 
-/** Whether a range is its one key. */
+/** Whether a range covers only a single key. */
 export function isOneKey(rangeEnd: ByteString | undefined): boolean {
   return rangeEnd === undefined || rangeEnd === '';
 }
@@ -335,7 +351,7 @@ export function isFiltered(request: RangeRequest): boolean {
   );
 }
 
-/** Whether a range shows a pair with these revisions. */
+/** Whether a pair with these revisions passes a range's filters. */
 export function passes(request: RangeRequest, mod: number, create: number): boolean {
   return (
     isWithin(mod, request.min_mod_revision, request.max_mod_revision) &&
@@ -352,29 +368,31 @@ export function sortingOf({ sort_order, sort_target = 'KEY' }: RangeRequest): {
   readonly target: SortTarget;
   readonly sign: 1 | -1;
 } | null {
-  // What has no name sorts nothing.
+  // Unknown enum values do not sort.
   if (typeof sort_order === 'number' || typeof sort_target === 'number') return null;
   if (sort_target === 'KEY' && sort_order !== 'DESCEND') return null;
   return { target: sort_target, sign: sort_order === 'DESCEND' ? -1 : 1 };
 }
 
 /**
- * How many pairs, in key order, a range looks at before it sorts them: one more than its limit where it neither filters nor was
- * asked for an order, for then etcd cuts to the limit first.
+ * How many pairs, in key order, a range fetches before sorting. Without a filter or an explicit sort order,
+ * etcd fetches only limit + 1.
  */
-export function lookedAtMax(request: RangeRequest): number {
+export function fetchLimit(request: RangeRequest): number {
   const { limit = 0, sort_order = 'NONE' } = request;
   return limit <= 0 || sort_order !== 'NONE' || isFiltered(request) ? Infinity : limit + 1;
 }
 
-/** Whether nothing but a range's bounds, limit and revision says what it shows, and in which order. */
+/** Whether a range is unfiltered and in ascending key order. */
 export function isInKeyOrder(request: RangeRequest): boolean {
   return sortingOf(request) === null && !isFiltered(request);
 }
 
 // --- compares
 
-/** The mod revision that the compare asks a single key to have, 0 for an absent key; -1 if it asks for something else. */
+/**
+ * The mod revision that a compare requires of a single key (0 for an absent key). -1 for any other compare.
+ */
 export function expectedMod(compare: Compare): number {
   if (compare.result !== 'EQUAL' || !isOneKey(compare.range_end)) return -1;
   if (compare.target === 'MOD') return compare.mod_revision;
@@ -384,7 +402,7 @@ export function expectedMod(compare: Compare): number {
   return isAbsent ? 0 : -1;
 }
 
-/** Whether a compare with something of a key's holds; `order`: of what the key has to what the compare gives. */
+/** Whether a compare holds. `order` is the sign of comparing the key's field with the operand. */
 export function holds(result: Compare['result'], order: number): boolean {
   if (result === 'EQUAL') return order === 0;
   if (result === 'NOT_EQUAL') return order !== 0;

@@ -1,4 +1,4 @@
-/** Histories in our own form, one JSON object per line: docs/reference/checkers.md, "The form of a history". */
+/** Reads and writes detcd's history format, one JSON object per line (see docs/reference/checkers.md). */
 import {
   readRequest,
   readResponse,
@@ -21,10 +21,10 @@ import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers
 import type { Outcome } from '../../../../checkers/history/operation.ts';
 import { usualOperation } from './usual_lines.ts';
 
-/** Version of the form that docs/reference/checkers.md describes. */
+/** The format version that docs/reference/checkers.md describes. */
 const historyVersion = 1;
 
-/** A history in our JSON lines. The first line says so; operations keep their order. */
+/** Serializes a history as JSON lines: a header line, then the operations in order. */
 export function writeJsonLines(history: EtcdHistory): string {
   const { fastPpm = 0, slowPpm = 0 } = history.clocks ?? {};
   const clocks = { ...(fastPpm > 0 ? { fastPpm } : {}), ...(slowPpm > 0 ? { slowPpm } : {}) };
@@ -67,28 +67,28 @@ export function writeJsonLines(history: EtcdHistory): string {
   return `${lines.map((line) => JSON.stringify(line)).join('\n')}\n`;
 }
 
-/** Whether a file looks like ours: its first line names the format. */
+/** Whether a file starts like a history in this format. */
 export function isJsonLines(text: string): boolean {
   return /^\s*\{\s*"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(text);
 }
 
-/** A long text in pieces of whole lines, as often as it is asked for: it need never be in memory as one. */
+/** A re-iterable source of a large file in chunks of whole lines, so that the file need not fit in memory. */
 export type Pieces = () => Iterable<string>;
 
-/** Reads a history out of our JSON lines. Throws HistoryFormatError with line and field. */
+/** Parses a history from JSON lines. Throws HistoryFormatError, which names the line and the field. */
 export function parseJsonLines(text: string | Pieces): EtcdHistory {
   const operations: EtcdOperation[] = [];
   return { ...readJsonLines(text, (operation) => operations.push(operation)), operations };
 }
 
-/** The same for who need not keep a million objects: operations are handed over one by one, and all else is returned. */
+/** A streaming `parseJsonLines`: passes each operation to `take` and returns the rest of the history. */
 export function readJsonLines(
   whole: string | Pieces,
   take: (operation: EtcdOperation) => void,
 ): Omit<EtcdHistory, 'operations'> {
   const watches: WatchRecord[] = [];
   const persisted: PersistedEntry[] = [];
-  /** By its id, where an operation stands. */
+  /** The line of each operation, indexed by id. */
   const seen: number[] = [];
   let clocks: ClockBound | null = null;
   let isFirst = true;
@@ -98,7 +98,7 @@ export function readJsonLines(
     if (other !== undefined)
       throw new HistoryFormatError(
         line,
-        'field id to be its own',
+        'field id to be unique',
         `${operation.id}, the id of the operation in line ${other}, too`,
       );
     seen[operation.id] = line;
@@ -110,7 +110,7 @@ export function readJsonLines(
     if (type === 'history') {
       clocks = readHead(line, fields);
       if (!isFirst) {
-        throw new HistoryFormatError(line, 'the line of type history before all others', 'one behind others');
+        throw new HistoryFormatError(line, 'the line of type history before all others', 'one after other lines');
       }
     } else if (type === 'operation') add(readOperation(fields));
     else if (type === 'watch') watches.push(readWatch(fields));
@@ -119,7 +119,7 @@ export function readJsonLines(
       persisted.push({ request: readRequest(fields.child('request')), ...fields.maybeInteger('revision') });
     }
   };
-  // One by one: a list of a million lines would only be a burden.
+  // Scan line by line instead of splitting, to avoid an array of a million strings.
   for (const text of typeof whole === 'string' ? [whole] : whole())
     for (let at = 0; at < text.length; line++) {
       const next = text.indexOf('\n', at);
@@ -139,13 +139,13 @@ export function readJsonLines(
   };
 }
 
-/** How far off clocks may have been, if it says so. */
+/** Validates the header line and returns its clock drift bound, if any. */
 function readHead(line: number, fields: Fields): ClockBound | null {
   fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm']);
   fields.oneOf('format', ['detcd']);
   const version = fields.integer('version');
   if (version !== historyVersion) {
-    throw new HistoryFormatError(line, `version ${historyVersion} of the form`, `version ${version}`);
+    throw new HistoryFormatError(line, `version ${historyVersion} of the format`, `version ${version}`);
   }
   const [fastPpm, slowPpm] = (['fastPpm', 'slowPpm'] as const).map((name) => {
     const ppm = fields.has(name) ? fields.integer(name) : 0;
@@ -170,9 +170,9 @@ const statuses = ['ok', 'fail', 'unknown'] as const;
 
 function readOperation(fields: Fields): EtcdOperation {
   fields.refuseOthers(operationFields);
-  const [callNs, callSequence] = fields.moment('call');
+  const [callNs, callSequence] = fields.timestamp('call');
   const status = fields.oneOf('status', statuses);
-  const end = fields.has('return') ? fields.moment('return') : null;
+  const end = fields.has('return') ? fields.timestamp('return') : null;
   if (end !== null && (end[0] < callNs || (end[0] === callNs && end[1] < callSequence))) {
     fields.fail('return', 'later than the call');
   }
@@ -180,7 +180,7 @@ function readOperation(fields: Fields): EtcdOperation {
   const outcome: Outcome<EtcdResponse> =
     status === 'ok' ? { status, output: readResponse(fields.child('response'), input) } : { status };
   if (outcome.status === 'ok' && outcome.output.kind !== 'error' && outcome.output.kind !== input.kind) {
-    fields.fail('response', `an answer to a ${requestJson(input)['kind'] as string}`);
+    fields.fail('response', `a response to a ${requestJson(input)['kind'] as string}`);
   }
   if (status === 'ok' && end === null) fields.fail('return', 'a time, as the status is ok');
   if (status !== 'ok' && fields.has('response'))
@@ -200,7 +200,7 @@ function readOperation(fields: Fields): EtcdOperation {
 
 function readWatch(fields: Fields): WatchRecord {
   fields.refuseOthers(['type', 'id', 'client', 'call', 'request', 'responses']);
-  const [callNs, callSequence] = fields.moment('call');
+  const [callNs, callSequence] = fields.timestamp('call');
   const id = fields.integer('id');
   const client = fields.maybeText('client');
   const request = readWatchRequest(fields.child('request'));

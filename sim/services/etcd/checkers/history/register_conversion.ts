@@ -13,7 +13,7 @@ import {
 } from './etcd_history.ts';
 import type { KvInput, KvOperation, KvOutput } from '../../../../checkers/history/registers.ts';
 
-/** Histories of single keys in the terms of etcd's API, so that others can read them and the store's check can judge them. */
+/** Converts a single-key operation to etcd's API, for export or for the store check. */
 export function toEtcdOperation(operation: KvOperation): EtcdOperation {
   const { input, outcome } = operation;
   return {
@@ -38,34 +38,37 @@ function toRequest(input: KvInput): EtcdRequest {
 }
 
 function toResponse({ key }: KvInput, output: KvOutput): EtcdResponse {
-  const answer = output.revision === undefined ? {} : { header: { revision: output.revision } };
-  if (output.kind === 'put') return { kind: 'put', put: answer };
+  const withHeader = output.revision === undefined ? {} : { header: { revision: output.revision } };
+  if (output.kind === 'put') return { kind: 'put', put: withHeader };
   if (output.kind === 'delete')
-    return { kind: 'delete_range', delete_range: { ...answer, deleted: output.deleted } };
+    return { kind: 'delete_range', delete_range: { ...withHeader, deleted: output.deleted } };
   if (output.kind === 'compareAndSwap') {
     const { succeeded } = output;
     return {
       kind: 'txn',
-      txn: { ...answer, succeeded, responses: succeeded ? [{ kind: 'put', put: {} }] : [] },
+      txn: { ...withHeader, succeeded, responses: succeeded ? [{ kind: 'put', put: {} }] : [] },
     };
   }
   const { value, modRevision, version } = output;
-  if (value === null) return { kind: 'range', range: { ...answer, kvs: [], count: 0 } };
+  if (value === null) return { kind: 'range', range: { ...withHeader, kvs: [], count: 0 } };
   const pair = {
     key: fromText(key),
     value: fromText(value),
     ...(modRevision === undefined ? {} : { mod_revision: modRevision }),
     ...(version === undefined ? {} : { version }),
   };
-  return { kind: 'range', range: { ...answer, kvs: [pair], count: 1 } };
+  return { kind: 'range', range: { ...withHeader, kvs: [pair], count: 1 } };
 }
 
-/** What `toText` makes of bytes that are no text: different ones may look the same. */
+/**
+ * The replacement character that `toText` produces for invalid UTF-8. Different byte strings may then look
+ * equal.
+ */
 const noText = '\ufffd';
 
 /**
- * The other way; null if the operation is more than one of a single key, if its answer tells of more, or of others, than that key,
- * or if keys or values are no text.
+ * The inverse of `toEtcdOperation`. Returns null if the request or response involves more than one key, or if
+ * a key or value is not valid UTF-8.
  */
 export function toKvOperation(operation: EtcdOperation): KvOperation | null {
   const { outcome } = operation;
@@ -84,7 +87,7 @@ function isOfText(input: KvInput): boolean {
   return !input.value.includes(noText) && !('value' in expected && expected.value?.includes(noText) === true);
 }
 
-/** A request as one of a register; null if it is none. */
+/** Converts a request to a register input, or returns null if it is not one. */
 function registerInput(request: EtcdRequest): KvInput | null {
   switch (request.kind) {
     case 'put': {

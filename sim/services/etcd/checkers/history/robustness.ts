@@ -1,8 +1,10 @@
 /**
- * The reports of etcd's robustness suite (tests/robustness/report and model in etcd's repository): a folder `client-N` per client with
- * `operations.json` and `watch.json`, one JSON value of Go's encoder behind the other: one a line until 3.6, over many lines since. Values of 20
- * bytes and more are only there as hashes, on both sides, and are compared as such. Go writes every field, most of them empty; one that we don't
- * know and that is not empty may change what was asked, and is refused.
+ * Reads the reports of etcd's robustness suite (tests/robustness/report and model in etcd's repository).
+ *
+ * Each client has a directory `client-N` with `operations.json` and `watch.json`. These hold concatenated
+ * JSON values: one per line up to etcd 3.6, and multi-line since. Values of 20 bytes or more appear only as
+ * hashes and are compared as such. Go writes every field, most of them empty. An unknown non-empty field is
+ * rejected, because it may change the meaning of the request.
  */
 import type { Compare, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import type { LeaseGrantRequest } from '../../../../../core/api/lease.ts';
@@ -14,7 +16,7 @@ import {
   type EtcdResponse,
   noLease,
   type Pair,
-  type RangeAnswer,
+  type RangeResult,
   type ReceivedResponse,
   type StoreError,
   toTheEnd,
@@ -38,7 +40,7 @@ export function parseRobustnessWatches(text: string, client: string): WatchRecor
   return values(text).map((fields, at) => readWatch(fields, at + 1, client));
 }
 
-/** Joins what several clients recorded: operations in the order of their calls, ids counted through. */
+/** Merges the operations of several clients in call order and renumbers their ids. */
 export function joinClients(clients: readonly (readonly EtcdOperation[])[]): EtcdOperation[] {
   const all = clients.flat();
   all.sort((a, b) => a.callNs - b.callNs || a.process - b.process || a.id - b.id);
@@ -46,7 +48,7 @@ export function joinClients(clients: readonly (readonly EtcdOperation[])[]): Etc
 }
 
 function values(text: string): Fields[] {
-  // Lease ids are 64 bit: as numbers they would be rounded, and different ones be taken for each other.
+  // Quote the 64-bit lease ids. As numbers they would be rounded and could collide.
   return jsonValues(text.replace(/("LeaseID":\s*)(-?\d+)/g, '$1"$2"')).map(
     ({ line, value }) => new Fields(line, value),
   );
@@ -79,7 +81,7 @@ function readRequest(fields: Fields): EtcdRequest | null {
       return { kind: 'range', range: { ...readRange(range), ...revision } };
     }
     case 'leaseGrant': {
-      // For how long is not recorded.
+      // The suite does not record the TTL.
       const grant = { ID: leaseOf(fields.child('LeaseGrant'), 'LeaseID') };
       return { kind: 'lease_grant', lease_grant: grant as LeaseGrantRequest };
     }
@@ -145,7 +147,7 @@ function readValue(fields: Fields): ByteString {
   return fields.has('Value') ? fromText(fields.text('Value')) : emptyByteString;
 }
 
-/** Null if nobody knows the answer. */
+/** Returns null if the outcome is unknown. */
 function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
   const given = (name: string): string => (output.has(name) ? output.text(name) : '');
   if (given('Error') !== '') return null;
@@ -156,31 +158,31 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
     return error === null ? null : { kind: 'error', error };
   }
   const revision = output.has('Revision') ? output.integer('Revision') : 0;
-  const answer = revision > 0 ? { header: { revision } } : {};
+  const withHeader = revision > 0 ? { header: { revision } } : {};
   switch (input.kind) {
     case 'range':
-      return { kind: 'range', range: { ...answer, ...readRangeAnswer(output.child('Range')) } };
+      return { kind: 'range', range: { ...withHeader, ...readRangeResult(output.child('Range')) } };
     case 'txn': {
       const txn = output.child('Txn');
       const succeeded = !(txn.has('Failure') && txn.flag('Failure'));
       const results = txn.has('Results') ? txn.children('Results') : [];
       const operations = succeeded ? input.txn.success : input.txn.failure;
       const responses = operations.flatMap((each, at) => readResult(each, results[at]));
-      return { kind: 'txn', txn: { ...answer, succeeded, responses } };
+      return { kind: 'txn', txn: { ...withHeader, succeeded, responses } };
     }
     case 'put':
-      return { kind: 'put', put: answer };
+      return { kind: 'put', put: withHeader };
     case 'delete_range': {
       const [result] = output.child('Txn').children('Results');
       const deleted = result?.has('Deleted') === true ? result.integer('Deleted') : 0;
-      return { kind: 'delete_range', delete_range: { ...answer, deleted } };
+      return { kind: 'delete_range', delete_range: { ...withHeader, deleted } };
     }
     case 'lease_grant':
-      return { kind: 'lease_grant', lease_grant: answer };
+      return { kind: 'lease_grant', lease_grant: withHeader };
     case 'lease_revoke':
-      return { kind: 'lease_revoke', lease_revoke: answer };
+      return { kind: 'lease_revoke', lease_revoke: withHeader };
     case 'compact':
-      return { kind: 'compact', compact: answer };
+      return { kind: 'compact', compact: withHeader };
     default:
       return null;
   }
@@ -188,13 +190,13 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
 
 function readResult(operation: RequestOp, result: Fields | undefined): EtcdResponse[] {
   if (result === undefined) return [];
-  if (operation.kind === 'range') return [{ kind: 'range', range: readRangeAnswer(result) }];
+  if (operation.kind === 'range') return [{ kind: 'range', range: readRangeResult(result) }];
   if (operation.kind === 'put') return [{ kind: 'put', put: {} }];
   const deleted = result.has('Deleted') ? result.integer('Deleted') : 0;
   return [{ kind: 'delete_range', delete_range: { deleted } }];
 }
 
-function readRangeAnswer(fields: Fields): RangeAnswer {
+function readRangeResult(fields: Fields): RangeResult {
   const kvs = (fields.has('KVs') ? fields.children('KVs') : []).map((kv) =>
     readPair(kv, fromText(kv.text('Key'))),
   );

@@ -1,13 +1,17 @@
 /**
- * A short way through the lines that long histories are full of: an answered put, get, delete or swap of one key, as `writeJsonLines` writes it.
- * It is needed from some 100,000 operations on, for JSON.parse and a look at each field take five times as long. Without it the result is the same:
- * whatever does not match to the letter, a mistake included, goes the ordinary way (json_lines.ts).
+ * A regex fast path for the most common history lines: a completed single-key put, get, delete or swap, as
+ * `writeJsonLines` writes it. It is five times faster than `JSON.parse` plus field validation, which matters
+ * from about 100,000 operations. Any line that does not match exactly, including an invalid one, goes to the
+ * general parser in json_lines.ts.
  */
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { type EtcdOperation, type EtcdResponse, type Header, noLease, type Pair } from './etcd_history.ts';
 
-/** JSON in which # is a whole number and $ a text that is its own bytes; what stands in <> may be left out. */
+/**
+ * Compiles a JSON template. `#` matches an integer, `$` an ASCII string without escapes, and `<...>` an
+ * optional part.
+ */
 function pattern(json: string): RegExp {
   const source = json
     .replaceAll(/[[\]{}]/g, String.raw`\$&`)
@@ -97,7 +101,7 @@ const forms = [
   }),
 ];
 
-/** The operation of the line that begins at `at`; null if it is no usual one. */
+/** Parses the line that starts at `at`. Returns null if the fast path does not apply. */
 export function usualOperation(text: string, at: number): EtcdOperation | null {
   head.lastIndex = at;
   const start = head.exec(text);

@@ -1,13 +1,14 @@
 /**
- * Barriers: nobody passes before all have come (etcd: recipe.DoubleBarrier), and nobody passes a gate that is closed (recipe.Barrier).
+ * Checks barriers. No participant passes before all have arrived (etcd's recipe.DoubleBarrier), or while the
+ * gate is closed (recipe.Barrier).
  *
- *     barrier for 3   client 1 comes |------|  passes      <- broken if only two had come by then
- *                     client 2 comes     |------------
+ *     barrier for 3   client 1 arrives |------|  passes      <- violation if only two had arrived by then
+ *                     client 2 arrives     |------------
  */
 import { compareNumbers } from '../../../../../core/base/bytes.ts';
 import {
-  foundIn,
-  judged,
+  withSourceLines,
+  formReport,
   maybeNs,
   ofType,
   onlyTypes,
@@ -22,7 +23,7 @@ const barrierForm: RecipeForm = {
   recipe: 'barrier',
   id: 'recipe/barrier',
   guarantee:
-    'Nobody passes a round before so many different participants have come, and nobody a gate that is closed.',
+    'No participant passes a round before the required number of distinct participants have arrived, and none passes a closed gate.',
   head: ['count'],
   read: (head, lines) => {
     const count = head.integer('count');
@@ -42,10 +43,10 @@ const barrierForm: RecipeForm = {
     });
     return {
       operations: lines.length,
-      judge: () =>
-        judged([
-          ...foundIn(checkBarrier(passages.items, count), passages),
-          ...foundIn(checkGate(closures.items, crossings.items), crossings),
+      check: () =>
+        formReport([
+          ...withSourceLines(checkBarrier(passages.items, count), passages),
+          ...withSourceLines(checkGate(closures.items, crossings.items), crossings),
         ]),
     };
   },
@@ -53,14 +54,14 @@ const barrierForm: RecipeForm = {
 
 export const barrierRecipes: readonly RecipeForm[] = [barrierForm];
 
-/** Somebody came to a barrier (the call) and was let through (the return). */
+/** A participant arrives at a barrier (the call) and is let through (the return). */
 export interface Passage extends Span {
-  /** One barrier, used once. */
+  /** Identifies one use of the barrier. */
   readonly round: string;
   readonly participant: string;
 }
 
-/** Nobody passes before `count` different participants have come. */
+/** Checks that no participant passes before `count` distinct participants have arrived. */
 export function checkBarrier(passages: readonly Passage[], count: number): RecipeViolation<'all came'>[] {
   const arrivals = new Map<string, Map<string, number>>();
   for (const { round, participant, callNs } of passages) {
@@ -82,7 +83,7 @@ export function checkBarrier(passages: readonly Passage[], count: number): Recip
   });
 }
 
-/** Somebody closed a gate (call to return) and opened it again, beginning at `releasedNs`; null: never. */
+/** A client closed a gate (call to return) and started to reopen it at `releasedNs` (null if never). */
 export interface Closure extends Span {
   readonly gate: string;
   readonly releasedNs: number | null;
@@ -93,7 +94,7 @@ export interface Crossing extends Span {
   readonly participant: string;
 }
 
-/** Nobody who comes to a gate while it is closed passes before somebody begins to open it. */
+/** Checks that a participant that arrives at a closed gate does not pass before the gate starts to reopen. */
 export function checkGate(
   closures: readonly Closure[],
   crossings: readonly Crossing[],

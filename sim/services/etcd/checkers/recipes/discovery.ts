@@ -1,13 +1,13 @@
 /**
- * Lists of services that live by leases: nobody is taken off before the time to live since the last renewal has passed, and who crashed is
- * off the list soon after.
+ * Checks lease-based service discovery. An instance stays listed for its TTL after its last renewal, and a
+ * crashed instance is removed soon after that.
  *
- *     service a   renews its lease of 5 s at 10 s
- *     a watcher   sees a go at 12 s                    <- broken: it was to stay until 15 s
+ *     service a   renews its 5 s lease at 10 s
+ *     a watcher   sees a removed at 12 s               <- violation: it must stay until 15 s
  */
 import {
-  foundIn,
-  judged,
+  withSourceLines,
+  formReport,
   maybeNs,
   ofType,
   onlyTypes,
@@ -20,7 +20,7 @@ const discoveryForm: RecipeForm = {
   recipe: 'discovery',
   id: 'recipe/discovery',
   guarantee:
-    'Nobody is taken off the list before its time to live has passed, and who crashed is off it soon after.',
+    'No instance is removed from the list before its time to live has passed, and a crashed instance is removed soon after.',
   head: ['calm', 'slack'],
   read: (head, lines) => {
     const limits = { calmNs: maybeNs(head, 'calm'), slackNs: maybeNs(head, 'slack') ?? 0 };
@@ -46,23 +46,23 @@ const discoveryForm: RecipeForm = {
     });
     return {
       operations: lines.length,
-      judge: () =>
-        judged(foundIn(checkRegistrations(registrations.items, sightings.items, limits), sightings)),
+      check: () =>
+        formReport(withSourceLines(checkRegistrations(registrations.items, sightings.items, limits), sightings)),
     };
   },
 };
 
 export const discoveryRecipes: readonly RecipeForm[] = [discoveryForm];
 
-/** The life of one registration of a service, as its owner knows it. */
+/** One registration of a service instance, from its owner's point of view. */
 export interface Registration {
   readonly instance: string;
   readonly ttlNs: number;
-  /** When the last keep-alive (or the grant) that was answered had been sent. */
+  /** When the last acknowledged keep-alive (or the grant) was sent. */
   readonly renewedNs: number;
-  /** When its owner crashed: nobody renews it any more. Null: it lives, or took itself off. */
+  /** When the owner crashed and stopped renewing. Null if it did not crash. */
   readonly crashedNs: number | null;
-  /** When the owner began to take it off itself. Null: never. */
+  /** When the owner started to deregister. Null if it never did. */
   readonly leftNs: number | null;
 }
 
@@ -77,9 +77,10 @@ export interface Sighting {
 type RegistrationRule = 'not before its time' | 'gone in time';
 
 /**
- * Health by lease: nobody is taken off before the time to live since its last renewal has passed, and who crashed is off every
- * list at `calmNs`, or at its time to live and `slackNs` after the crash if that is later. `calmNs` is when the cluster had been
- * well for long enough; null: it never was.
+ * Checks that no instance is removed before its TTL has passed since its last renewal, and that a crashed
+ * instance is removed in time. The deadline is the later of `calmNs` and crash time + TTL + `slackNs`.
+ * `calmNs` is the time by which the cluster had been healthy for long enough. If it is null, there is no
+ * deadline.
  */
 export function checkRegistrations(
   registrations: readonly Registration[],
@@ -90,7 +91,7 @@ export function checkRegistrations(
   const lives = new Map<string, Registration[]>();
   for (const each of [...registrations].sort((a, b) => a.renewedNs - b.renewedNs))
     lives.set(each.instance, [...(lives.get(each.instance) ?? []), each]);
-  /** Of several with one name that which was not over when it was seen. */
+  /** Among registrations with the same name, picks the one that was live at `seenNs`. */
   const lifeOf = (instance: string, seenNs: number): Registration | undefined =>
     lives.get(instance)?.find(({ renewedNs, ttlNs }) => renewedNs + ttlNs > seenNs) ??
     lives.get(instance)?.at(-1);

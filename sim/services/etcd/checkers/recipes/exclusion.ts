@@ -1,18 +1,20 @@
 /**
- * Locks and elections: each owner has a token that is larger than those of all owners before, and what the lock protects refuses a lower
- * token after a higher one (etcd: concurrency.Mutex, concurrency.Election).
+ * Checks locks and elections (etcd's concurrency.Mutex and concurrency.Election). Each owner's fencing token
+ * is larger than those of all earlier owners, and the protected resource rejects a lower token after a higher
+ * one.
  *
- *     client 1   holds the lock with token 5, sleeps through its lease
+ *     client 1   holds the lock with token 5, is paused until its lease expires
  *     client 2   gets the lock with token 9, writes with token 9: accepted
- *     client 1   wakes up, writes with token 5: accepted                    <- broken: fencing
+ *     client 1   resumes, writes with token 5: accepted                     <- violation: fencing
  *
- * That both believe to hold the lock at one time is no violation. No lock of leases can exclude it; the token does.
+ * Two clients may both believe that they hold the lock. That is not a violation, because no lease-based lock
+ * can prevent it.
  */
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 import {
-  foundIn,
+  withSourceLines,
   isOver,
-  judged,
+  formReport,
   maybeNs,
   ofType,
   onlyTypes,
@@ -28,7 +30,7 @@ const lockForm: RecipeForm = {
   recipe: 'lock',
   id: 'recipe/mutual-exclusion',
   guarantee:
-    'Tokens are unique and grow from owner to owner, and a lower one is refused after a higher. That two owners believe to hold a lock at one time is not excluded (etcd: the lock alone does not).',
+    'Fencing tokens are unique and increase from owner to owner, and a lower token is rejected after a higher one. Two owners may still both believe that they hold the lock (etcd: the lock alone does not prevent this).',
   head: [],
   read: (_head, lines) => {
     onlyTypes(lines, ['hold', 'use', 'sure']);
@@ -37,22 +39,22 @@ const lockForm: RecipeForm = {
     const sure = ofType(lines, 'sure', sureHold);
     return {
       operations: lines.length,
-      judge: () => {
+      check: () => {
         const { violations, overlaps } = checkExclusion(holds.items, uses.items);
         const ofUses = violations.filter(({ rule }) => rule === 'fencing');
         const ofHolds = violations.filter(({ rule }) => rule !== 'fencing');
         const more =
           overlaps === 0
             ? null
-            : msg('recipe/overlapping-owners', '{pairs} of owners overlapped, which nobody excludes', {
+            : msg('recipe/overlapping-owners', '{pairs} of owners overlapped, which is allowed', {
                 pairs: counted(overlaps, 'pair'),
               });
         const found = [
-          ...foundIn(ofHolds, holds),
-          ...foundIn(ofUses, uses),
-          ...foundIn(checkSoleOwner(sure.items), sure),
+          ...withSourceLines(ofHolds, holds),
+          ...withSourceLines(ofUses, uses),
+          ...withSourceLines(checkSoleOwner(sure.items), sure),
         ];
-        return judged(found, more);
+        return formReport(found, more);
       },
     };
   },
@@ -62,12 +64,12 @@ const electionForm: RecipeForm = {
   recipe: 'election',
   id: 'recipe/election',
   guarantee:
-    'Each leader has a token of its own, larger than those of the leaders before; observers see leaders in that order, and of each only what it said, in order.',
+    'Each leader has a unique token, larger than those of earlier leaders; observers see leaders in that order, and see only the values that each proclaimed, in order.',
   head: [],
   read: (_head, lines) => {
     onlyTypes(lines, ['win', 'proclaim', 'observe']);
     const wins = ofType(lines, 'win', (fields) => holdOf(fields, 'election'));
-    const said = ofType(lines, 'proclaim', (fields): Proclamation => {
+    const proclamations = ofType(lines, 'proclaim', (fields): Proclamation => {
       fields.refuseOthers(['type', 'election', 'value']);
       return { election: fields.text('election'), value: fields.text('value') };
     });
@@ -83,10 +85,10 @@ const electionForm: RecipeForm = {
     });
     return {
       operations: lines.length,
-      judge: () =>
-        judged([
-          ...foundIn(checkExclusion(wins.items, []).violations, wins),
-          ...foundIn(checkObservers(said.items, observed.items), observed),
+      check: () =>
+        formReport([
+          ...withSourceLines(checkExclusion(wins.items, []).violations, wins),
+          ...withSourceLines(checkObservers(proclamations.items, observed.items), observed),
         ]),
     };
   },
@@ -126,18 +128,18 @@ function sureHold(fields: Fields): SureHold {
   };
 }
 
-/** A lock that somebody got, or an election that somebody won. */
+/** One acquisition of a lock, or one election win. */
 export interface Hold extends Span {
   /** The lock's or election's name. */
   readonly resource: string;
   readonly owner: string;
   /** Grows with every owner: the create revision of the owner's key. */
   readonly token: number;
-  /** When the owner began to give it up, null if it never did. */
+  /** When the owner started to release it. Null if it never did. */
   readonly releasedNs: number | null;
 }
 
-/** Somebody showed a token to what the lock protects, which accepts no lower one than it has seen. */
+/** A token presented to the protected resource, which must reject tokens lower than one it has accepted. */
 export interface Use {
   readonly resource: string;
   readonly token: number;
@@ -150,13 +152,16 @@ type ExclusionRule = 'unique token' | 'growing tokens' | 'fencing';
 export interface ExclusionReport {
   readonly violations: readonly RecipeViolation<ExclusionRule>[];
   /**
-   * Pairs of owners that both believed to hold it at one time. No violation: a paused owner's lease runs out without its
-   * knowledge (etcd: a lock alone does not exclude; the token does).
+   * The number of owner pairs that both believed they held the lock at once. This is not a violation: a
+   * paused owner does not notice that its lease expired.
    */
   readonly overlaps: number;
 }
 
-/** Mutual exclusion by fencing token: tokens are unique, grow from owner to owner, and a lower one is refused after a higher. */
+/**
+ * Mutual exclusion by fencing token: tokens are unique, grow from owner to owner, and a lower one is refused
+ * after a higher.
+ */
 export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): ExclusionReport {
   const violations: RecipeViolation<ExclusionRule>[] = [];
   const order = holds
@@ -181,7 +186,7 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
       );
       violations.push({ rule: 'unique token', ...summary, involved: [before.token, at] });
     }
-    // Whoever has a lower token must not have come later.
+    // An owner with a lower token must not have acquired later.
     const latest = holds[before.latest] as Hold;
     if (isOver(hold, latest)) {
       const summary = msg(
@@ -213,21 +218,25 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
   return { violations, overlaps };
 }
 
-/** For how long an owner had every reason to be sure. */
+/** An interval during which an owner certainly held the lock. */
 export interface SureHold {
   readonly resource: string;
   readonly owner: string;
   /** The create revision of the owner's key. */
   readonly token: number;
-  /** When it learned that it owns. */
+  /** When the client learned that it was the owner. */
   readonly fromNs: number;
-  /** Until when its session's last answered renewal held; or when it began to give up, if that was before. */
+  /**
+   * When its session's last acknowledged renewal would expire, or when it started to release, whichever is
+   * earlier.
+   */
   readonly untilNs: number;
 }
 
 /**
- * While an owner's session is certainly alive (a renewal was answered, and its time to live since then is not over) nobody else becomes
- * the owner. That is all that a lock of leases promises on clocks that agree; beyond it only the fencing token does.
+ * Checks that no other client becomes the owner while an owner's session is certainly alive (within the TTL
+ * of an acknowledged renewal). This is all that a lease-based lock guarantees, and it assumes accurate
+ * clocks.
  */
 export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one owner'>[] {
   const order = holds.map((_, at) => at).sort((a, b) => compareFrom(holds[a], holds[b]) || a - b);
@@ -237,7 +246,7 @@ export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one
     const hold = holds[at] as SureHold;
     const before = latest.get(hold.resource);
     const previous = before === undefined ? undefined : holds[before];
-    // One hold may be told renewal by renewal.
+    // One hold may be recorded once per renewal.
     const isAnother = previous?.token !== hold.token;
     if (before !== undefined && previous !== undefined && isAnother && previous.untilNs > hold.fromNs) {
       const summary = msg(
@@ -262,7 +271,7 @@ function compareFrom(a: SureHold | undefined, b: SureHold | undefined): number {
   return (a?.fromNs ?? 0) - (b?.fromNs ?? 0);
 }
 
-/** What somebody had made known as a leader, or would if elected, noted before it was asked for. Values are unique. */
+/** A value that a leader or candidate proclaimed, recorded before the request was sent. Values are unique. */
 export interface Proclamation {
   readonly election: string;
   readonly value: string;
@@ -279,14 +288,14 @@ export interface ObservedLeader extends Proclamation {
 type ObserverRule = 'leaders in order' | 'never back' | 'no inventions';
 
 /**
- * Who watches an election sees leaders in the order of their tokens, none come back, and of each only what was proclaimed, in order.
- * `observed` is in the order of observation.
+ * Checks that each observer sees leaders in token order, never goes back, and sees only proclaimed values.
+ * `observed` must be in order of observation.
  */
 export function checkObservers(
   proclaimed: readonly Proclamation[],
   observed: readonly ObservedLeader[],
 ): RecipeViolation<ObserverRule>[] {
-  const said = new Set(proclaimed.map(({ election, value }) => JSON.stringify([election, value])));
+  const proclamations = new Set(proclaimed.map(({ election, value }) => JSON.stringify([election, value])));
   const last = new Map<string, ObservedLeader>();
   const byRevision = new Map<string, string>();
   const violations: RecipeViolation<ObserverRule>[] = [];
@@ -309,16 +318,16 @@ export function checkObservers(
       );
       violations.push({ rule: 'never back', ...summary, involved: [at] });
     }
-    if (!said.has(JSON.stringify([election, value]))) {
+    if (!proclamations.has(JSON.stringify([election, value]))) {
       const summary = msg(
         'recipe/unproclaimed-value',
-        "{observer} saw {value} as the leader's word in {election}, which nobody said",
+        "{observer} saw {value} as the leader's value in {election}, which was never proclaimed",
         { observer, value, election },
       );
       violations.push({ rule: 'no inventions', ...summary, involved: [at] });
     }
-    const word = JSON.stringify([election, modRevision]);
-    const other = byRevision.get(word) ?? value;
+    const revisionKey = JSON.stringify([election, modRevision]);
+    const other = byRevision.get(revisionKey) ?? value;
     if (other !== value) {
       const summary = msg(
         'recipe/observers-disagree',
@@ -327,7 +336,7 @@ export function checkObservers(
       );
       violations.push({ rule: 'no inventions', ...summary, involved: [at] });
     }
-    byRevision.set(word, other);
+    byRevision.set(revisionKey, other);
     last.set(name, seen);
   });
   return violations;

@@ -1,12 +1,13 @@
 /**
- * Those who follow a prefix, as mirrors and configurations do: none goes back, two at one revision have the same, and all end with the
- * last.
+ * Checks clients that follow a key prefix, such as mirrors and configuration watchers. A follower's revision
+ * never decreases, followers at the same revision have the same content, and all converge to the final
+ * content.
  *
- *     follower 1   has {x: 1} at revision 4, then {x: 0} at revision 3      <- broken: it went back
+ *     follower 1   has {x: 1} at revision 4, then {x: 0} at revision 3      <- violation: it went back
  */
 import {
-  foundIn,
-  judged,
+  withSourceLines,
+  formReport,
   ofType,
   onlyTypes,
   type RecipeForm,
@@ -19,7 +20,7 @@ const followersForm: RecipeForm = {
   recipe: 'followers',
   id: 'recipe/prefix-followers',
   guarantee:
-    'No follower goes back, followers of one revision have one content, and all end with the last (mirrors, configurations).',
+    'No follower goes back, followers at the same revision have the same content, and all converge to the final content (mirrors, configurations).',
   head: ['last', 'followers'],
   read: (head, lines) => {
     const isEnded = head.has('last');
@@ -35,27 +36,27 @@ const followersForm: RecipeForm = {
     });
     return {
       operations: lines.length,
-      judge: () => judged(foundIn(checkFollowers(views.items, last), views)),
+      check: () => formReport(withSourceLines(checkFollowers(views.items, last), views)),
     };
   },
 };
 
 export const followerRecipes: readonly RecipeForm[] = [followersForm];
 
-/** The whole of what somebody who follows a prefix had, at one time of its own. */
+/** A snapshot of one follower's content. */
 export interface View {
   readonly follower: string;
   /** The store's revision that the view stands for. */
   readonly revision: number;
-  /** The content as text: equal contents have equal texts. */
+  /** The content, serialized canonically. */
   readonly content: string;
 }
 
 type FollowerRule = 'never back' | 'one content' | 'arrives';
 
 /**
- * Followers of one prefix: none goes back, two that name the same revision have the same, and with `last` every one of `followers`
- * ends with it. Views are in the order in which they were seen.
+ * Checks the followers of one prefix. If `last` is given, each of its `followers` must end with its
+ * `content`. `views` must be in order of observation.
  */
 export function checkFollowers(
   views: readonly View[],

@@ -1,22 +1,22 @@
 /**
- * The membership of a cluster: changes and looks at it are those of one order, nobody who was removed comes back, and in the end all
- * members know the same ones (etcd: Cluster API).
+ * Checks cluster membership (etcd: Cluster API). Membership changes and member lists are linearizable, a
+ * removed member never returns, and all members end with the same list.
  *
  *     client 1   member remove(3) |---|
- *     client 2                            member list() = [1, 2, 3] |---|      <- broken, unless the list may be stale
+ *     client 2                            member list() = [1, 2, 3] |---|      <- violation, unless stale
  */
 import { compareStrings } from '../../../../../core/base/bytes.ts';
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 import type { Operation, Outcome } from '../../../../checkers/history/operation.ts';
 import {
   type CheckOptions,
-  judgeHistory,
+  checkAgainstModel,
   type LinearizabilityReport,
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
 import {
-  judgedBySearch,
+  reportFromSearch,
   ofType,
   onlyTypes,
   type RecipeForm,
@@ -30,17 +30,17 @@ import { counted } from '../../../../checkers/history/messages.ts';
 const membershipGuarantee = {
   id: 'membership/linearizability',
   guarantee:
-    'Changes of the membership and looks at it are those of one order; nobody who was removed comes back, and in the end all members know the same ones (etcd: Cluster API).',
+    'Membership changes and member lists fit one order; a removed member never returns, and all members end with the same list (etcd: Cluster API).',
 } as const;
 
-/** What one member knew when all was over. */
+/** One member's view of the membership at the end of the run. */
 interface LastView {
   readonly member: string;
   readonly members: readonly MemberView[];
 }
 
 export interface MembershipHistory {
-  /** At the beginning. */
+  /** The initial members. */
   readonly first: readonly MemberView[];
   readonly operations: readonly MembershipOperation[];
   readonly last: readonly LastView[];
@@ -55,9 +55,9 @@ export function checkMembership(
       ({ input, outcome }) =>
         outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'list'),
     )
-    // A look that may be old fits anywhere before its answer.
+    // A stale list may be linearized at any time before its response.
     .map((each, at) => (each.input.stale === true ? { ...each, callNs: -1, callSequence: at } : each));
-  const report = judgeHistory([...relevant, ...lastLooks(last, relevant)], membershipModel(first), {
+  const report = checkAgainstModel([...relevant, ...finalLists(last, relevant)], membershipModel(first), {
     ...options,
     guarantee: membershipGuarantee,
   });
@@ -67,14 +67,14 @@ export function checkMembership(
   if (report.verdict === 'violation' && isNameless)
     return undecided(
       report,
-      msg('recipe/unknown-member-id', 'nobody knows the id that an add without an answer gave'),
+      msg('recipe/unknown-member-id', 'an add without a response left its member id unknown'),
     );
   const detail = counted(relevant.length, 'operation');
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
-/** What each member knows in the end, as looks after everything else. */
-function lastLooks(
+/** Converts the members' final views to list operations that follow all others. */
+function finalLists(
   last: readonly LastView[],
   operations: readonly MembershipOperation[],
 ): MembershipOperation[] {
@@ -108,20 +108,20 @@ const membershipKinds = ['list', 'add', 'remove', 'promote', 'update'] as const;
 
 interface MembershipRequest {
   readonly kind: (typeof membershipKinds)[number];
-  /** Of a remove, a promote, an update. */
+  /** The target of a remove, promote or update. */
   readonly id?: string;
-  /** Of an add: it does not vote at first. */
+  /** For an add: the new member starts as a non-voting learner. */
   readonly learner?: boolean;
-  /** Of an add and an update. */
+  /** For an add or an update. */
   readonly peerUrls?: readonly string[];
-  /** A list that may be answered from any earlier state. */
+  /** For a list: the response may reflect any earlier state. */
   readonly stale?: boolean;
 }
 
 export type MembershipResponse =
-  /** The store's own answer: nothing was changed. */
+  /** The cluster rejected the request and changed nothing. */
   | { readonly error: 'notFound' | 'notLearner' | 'exists' }
-  /** The members right after the change, or at the look; null: the answer does not say. */
+  /** The members right after the operation, or null if the response omits them. */
   | { readonly error: null; readonly members: readonly MemberView[] | null; readonly id?: string };
 
 export type MembershipOperation = Operation<MembershipRequest, MembershipResponse>;
@@ -133,16 +133,16 @@ interface Member {
 
 interface MembershipState {
   readonly members: ReadonlyMap<string, Member>;
-  /** Whoever was removed never comes back under its id. */
+  /** The ids of removed members, which are never reused. */
   readonly removed: ReadonlySet<string>;
 }
 
-type Answered = Extract<MembershipResponse, { readonly error: null }>;
+type SuccessfulResponse = Extract<MembershipResponse, { readonly error: null }>;
 
-/** The first of a name under which a member goes whose id nobody was told. */
+/** The prefix of the placeholder id for a member whose add got no response. */
 const nameless = '?';
 
-/** Who is in the cluster. `first`: at the beginning of the history. */
+/** Models the cluster membership, starting from the members `first`. */
 function membershipModel(
   first: readonly MemberView[],
 ): Model<MembershipState, MembershipRequest, MembershipResponse> {
@@ -169,12 +169,12 @@ function step(
 ): MembershipState | typeof impossible {
   const changed = effect(state, request, response);
   if (typeof changed === 'string') {
-    // Without an answer it may have had no effect, but then it needs no place.
+    // An open operation that would fail has no effect, so it need not be placed.
     return response?.error === changed ? state : impossible;
   }
   if (response === undefined) return changed;
   if (response.error !== null) return impossible;
-  return shows(changed, response);
+  return matchResponse(changed, response);
 }
 
 function effect(
@@ -205,8 +205,11 @@ function effect(
   return { members: next.set(id, { ...member, peerUrls: urls }), removed };
 }
 
-/** The state if the answer shows it, with the ids that the answer tells of those that had none. */
-function shows(state: MembershipState, { members: shown }: Answered): MembershipState | typeof impossible {
+/**
+ * Returns the state if the response's member list matches it, replacing placeholder ids with the reported
+ * ones.
+ */
+function matchResponse(state: MembershipState, { members: shown }: SuccessfulResponse): MembershipState | typeof impossible {
   if (shown === null) return state;
   const left = new Map(state.members);
   let members = state.members;
@@ -251,7 +254,7 @@ function rows(members: ReadonlyMap<string, Member>): [string, boolean, string | 
   return all.sort(([a], [b]) => compareStrings(a, b));
 }
 
-// --- words
+// --- formatting
 
 function describeOutput(response: MembershipResponse | undefined): string {
   if (response === undefined) return '';
@@ -303,7 +306,7 @@ const membershipForm: RecipeForm = {
     }).items;
     return {
       operations: lines.length,
-      judge: (budget) => judgedBySearch(checkMembership({ first, operations, last }, budget)),
+      check: (budget) => reportFromSearch(checkMembership({ first, operations, last }, budget)),
     };
   },
 };

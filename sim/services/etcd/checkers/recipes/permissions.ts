@@ -1,14 +1,15 @@
 /**
- * Permissions without windows: what somebody was allowed to do, or refused, was so at one moment of the attempt at least.
+ * Checks that permission changes take effect without a delay. Each allowed or denied attempt must match the
+ * permission at some instant during the attempt.
  *
  *     admin     revoke write of x from bob |---|
- *     bob                                         put(x, 1): ok |---|      <- broken: it was not allowed at any moment
+ *     bob                                         put(x, 1): ok |---|      <- violation: already revoked
  */
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 import {
-  foundIn,
+  withSourceLines,
   isOver,
-  judged,
+  formReport,
   ofType,
   onlyTypes,
   type RecipeForm,
@@ -22,7 +23,7 @@ const permissionsForm: RecipeForm = {
   recipe: 'permissions',
   id: 'recipe/permissions',
   guarantee:
-    'Nobody sees or changes what was not allowed to them at any moment of the attempt; a serializable read may be as old as the state that it shows.',
+    'No user reads or changes a key without having had permission at some moment of the attempt; a serializable read may use permissions as old as the state that it returns.',
   head: [],
   read: (_head, lines) => {
     onlyTypes(lines, ['change', 'attempt']);
@@ -37,7 +38,7 @@ const permissionsForm: RecipeForm = {
     }));
     return {
       operations: lines.length,
-      judge: () => judged(foundIn(checkAuthWindows(changes.items, attempts.items), attempts)),
+      check: () => formReport(withSourceLines(checkAuthWindows(changes.items, attempts.items), attempts)),
     };
   },
 };
@@ -68,16 +69,16 @@ export interface Attempt extends Span {
   readonly key: string;
   readonly access: 'read' | 'write';
   readonly succeeded: boolean;
-  /** It was answered from the state of one member, which may lag: permissions are as old as that (etcd: serializable reads). */
+  /** True for a serializable read, which one member serves from its possibly stale state and permissions. */
   readonly serializable?: boolean;
 }
 
 type PermissionRule = 'no window' | 'no wrongful refusal';
 
 /**
- * Nobody sees or changes what their role excludes: an attempt that succeeded had a moment at which it was allowed, one that
- * was denied a moment at which it was not. Before the first change nothing is allowed. Changes of one permission do not
- * overlap (they go through one administrator); one without a return may hold at any time after its call.
+ * Checks that each successful attempt was allowed, and each denied attempt was not, at some instant during
+ * the attempt. Nothing is allowed initially. Changes to one permission must not overlap. A change without a
+ * return may take effect at any time after its call.
  */
 export function checkAuthWindows(
   changes: readonly PermissionChange[],
@@ -116,7 +117,7 @@ export function checkAuthWindows(
 /** Whether the permission may have had this value at some moment of the attempt. */
 function couldBe(allowed: boolean, changes: readonly PermissionChange[], attempt: Attempt): boolean {
   if (attempt.serializable === true) return couldEverBe(allowed, changes, attempt);
-  // The last change that was over before the attempt, or those that may have come since.
+  // Consider the last change that completed before the attempt, and any concurrent with it.
   let settled = false;
   for (const change of changes) {
     if (isOver(change, attempt)) {
@@ -128,7 +129,7 @@ function couldBe(allowed: boolean, changes: readonly PermissionChange[], attempt
   return settled === allowed;
 }
 
-/** As above at any moment before its end; in the beginning nothing is allowed. */
+/** Like `couldBe`, but for any time before the attempt returned. Nothing is allowed initially. */
 function couldEverBe(allowed: boolean, changes: readonly PermissionChange[], attempt: Attempt): boolean {
   return !allowed || changes.some((change) => change.allowed && !isOver(attempt, change));
 }

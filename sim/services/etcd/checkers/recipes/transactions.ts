@@ -1,16 +1,17 @@
 /**
- * Software transactional memory (etcd: concurrency.STM): between what a transaction read and its commit nobody changed it.
+ * Checks software transactional memory (etcd's concurrency.STM). No key changes between a transaction's read
+ * of it and the commit.
  *
- *     transaction 1   reads x of revision 4, commits at revision 9
- *     transaction 2   writes x, commits at revision 7                  <- broken: transaction 1 should have been refused
+ *     transaction 1   reads x at revision 4, commits at revision 9
+ *     transaction 2   writes x, commits at revision 7                  <- violation: a missed conflict
  *
- * Revisions tell it without a search. Transfers must also keep the sum of all accounts.
+ * Revisions decide this without a search. Transfers must also preserve the total balance.
  */
 import { compareNumbers } from '../../../../../core/base/bytes.ts';
 import {
-  foundIn,
+  withSourceLines,
   integers,
-  judged,
+  formReport,
   maybeNs,
   ofType,
   onlyTypes,
@@ -24,7 +25,7 @@ const stmForm: RecipeForm = {
   recipe: 'stm',
   id: 'recipe/stm',
   guarantee:
-    'Between what a transaction read and its commit nobody changed it; transfers keep the sum, and nothing is overdrawn.',
+    "No key changes between a transaction\'s read of it and the commit; transfers preserve the total, and no account is overdrawn.",
   head: ['sum'],
   read: (head, lines) => {
     const sum = maybeNs(head, 'sum');
@@ -43,10 +44,10 @@ const stmForm: RecipeForm = {
     });
     return {
       operations: lines.length,
-      judge: () =>
-        judged([
-          ...foundIn(checkTransactions(commits.items), commits),
-          ...(sum === null ? [] : foundIn(checkBalances(balances.items, sum), balances)),
+      check: () =>
+        formReport([
+          ...withSourceLines(checkTransactions(commits.items), commits),
+          ...(sum === null ? [] : withSourceLines(checkBalances(balances.items, sum), balances)),
         ]),
     };
   },
@@ -54,12 +55,12 @@ const stmForm: RecipeForm = {
 
 export const transactionRecipes: readonly RecipeForm[] = [stmForm];
 
-/** A transaction that was told it committed. */
+/** A transaction whose commit was acknowledged. */
 export interface CommittedTransaction {
-  /** Of its writes; of a transaction that wrote nothing, the one it read at. */
+  /** The revision of its writes, or the revision it read at if it wrote nothing. */
   readonly revision: number;
   readonly reads: readonly { readonly key: string; readonly modRevision: number }[];
-  /** Keys. */
+  /** The keys that it wrote. */
   readonly writes: readonly string[];
 }
 
@@ -67,14 +68,14 @@ type TransactionRule = 'own revision' | 'nothing of later' | 'serializable';
 
 interface Change {
   readonly revision: number;
-  /** Who made it, or saw it. */
+  /** The index of the transaction that made or observed the change. */
   readonly at: number;
 }
 
 /**
- * Serializability by revisions: between what a transaction read and its commit nobody changed it, it read nothing of later, and each revision is that
- * of one transaction and its writes. One whose outcome is unknown is left out: what others read of it carries a revision that nobody here owns, and
- * tells that the key was changed then.
+ * Checks serializability by revisions: no key changed between its read and the commit, no read is from the
+ * future, and each revision belongs to one transaction. Omit transactions with an unknown outcome. Their
+ * writes still count as changes when other transactions read them.
  */
 export function checkTransactions(
   transactions: readonly CommittedTransaction[],
@@ -112,7 +113,7 @@ function staleReads(
 ): RecipeViolation<TransactionRule>[] {
   return transactions.flatMap(({ revision, reads, writes }, at) =>
     reads.flatMap(({ key, modRevision }): RecipeViolation<TransactionRule>[] => {
-      // One that wrote has read what was before its own revision.
+      // A writing transaction read the state before its own revision.
       const until = writes.length > 0 ? revision - 1 : revision;
       if (modRevision > until) {
         const summary = msg(
@@ -143,7 +144,7 @@ function staleReads(
   );
 }
 
-/** Everything that is moved about, added up by somebody who saw all of it at one revision. */
+/** All account balances, read at one revision. */
 export interface Balance {
   readonly revision: number;
   readonly amounts: readonly number[];

@@ -1,10 +1,11 @@
 /**
- * In which order a search tries the unanswered operations that can have made an open revision. The one door to an engine of five chapters:
- * observed writes, facts of keys, candidates, the schedule, and the order itself.
+ * Heuristics for the order in which the search tries open operations (those without a response) at an open
+ * slot (a revision that no response claims). This is the entry point to observed_writes.ts, key_facts.ts,
+ * candidates.ts and schedule.ts.
  *
- * It is needed where writes without an answer made revisions that somebody saw, as in most runs with faults. Without it the verdict is the same,
- * for the search tries all that can be. But then a wrong choice is often noticed only many revisions later, and what has to be taken back grows
- * exponentially with such writes. With it hardly a step is taken back, and a million operations are judged in about a second.
+ * The order does not affect the verdict. Without it, a wrong choice often surfaces many revisions later, and
+ * backtracking grows exponentially with the number of open writes. With it the search rarely backtracks, and
+ * checks a million operations in about a second.
  */
 import type { EtcdHistory } from '../history/etcd_history.ts';
 import { type Candidate, Candidates, explainsAll, type OpenClass } from './candidates.ts';
@@ -17,15 +18,17 @@ import type { Slots } from './slots.ts';
 
 /** What a search has used up so far. */
 interface Usage {
-  /** Per class: those of them that no count of versions called for. */
+  /** Per class: how many were used where no version count required them. */
   readonly extra: Int32Array;
-  /** Per class: its members before this one are used up. */
+  /** Per class: the index of its first unused member. */
   readonly firstFree: Int32Array;
-  /** Per segment of the facts: changes that were made in it. */
+  /** Per `KeyFacts` segment: the number of changes made in it. */
   readonly spent: Int32Array;
 }
 
-/** How likely a change is that nothing calls for; above all slots. */
+/**
+ * Ranks for changes that no observation requires, from most to least likely. All are larger than any slot.
+ */
 const Rank = {
   free: 2 ** 40,
   scarce: 2 ** 41,
@@ -34,11 +37,11 @@ const Rank = {
   against: 2 ** 44,
   nothing: 2 ** 45,
   usedUp: 2 ** 46,
-  /** It can't be, whatever fills the other slots. */
+  /** Impossible, whatever fills the other slots. */
   never: 2 ** 47,
 } as const;
 
-/** With more keys than these that can have been changed at a slot, one of so many is taken that will do. */
+/** If more keys than this can change at a slot, sample this many and take a good enough candidate. */
 const guessedKeysMin = 256;
 
 /** Null if there are too many candidates to list. */
@@ -53,33 +56,33 @@ export function orderCandidates(
   return candidates.tooMany ? null : new CandidateOrder(candidates, slots, plan.effects.size > 0);
 }
 
-/** In which order candidates are tried. */
+/** Ranks the candidates for each open slot. */
 export class CandidateOrder {
   private readonly hasEffects: boolean;
   readonly candidates: Candidates;
   private readonly facts: KeyFacts;
   private readonly slots: Slots;
-  /** Open slots whose change nobody saw. */
+  /** Open slots whose change was not observed. */
   private readonly hidden: readonly number[];
-  /** Per segment of the facts; 0 where it was not needed yet. */
+  /** Caches `deadlineOf` per segment. 0 if not computed yet. */
   private readonly deadlines: Int32Array;
   private readonly supply: Supply;
   private readonly schedule: Schedule;
   private readonly active: ActiveKeys;
   private readonly required: RequiredChanges;
-  /** Per key: the first of its classes, which stand together. */
+  /** Per key: the index of its first class. A key's classes are contiguous. */
   private readonly firstClass: Int32Array;
   private readonly lowestOfClass: Float64Array;
-  // Of the slot that was looked at last.
+  // The candidates of the last ranked slot, and their ranks.
   private readonly entries: number[] = [];
   private readonly ranks: number[] = [];
-  /** Its index, as long as they hold; and how many they are. */
+  /** The index of the open slot for which they are valid (-1 for none), and their count. */
   private ranked = -1;
   private rankedCount = 0;
-  /** Whether what `bestAt` gave last is only good enough, for there were too many to look at. */
+  /** True if the last `bestAt` result came from a sample and may not be the best. */
   isGuess = false;
 
-  /** `hasEffects`: of some writes only the effect is known, and facts know nothing of them. */
+  /** `hasEffects` is true if some writes are known only by their effect. `KeyFacts` does not cover those. */
   constructor(candidates: Candidates, slots: Slots, hasEffects: boolean) {
     this.hasEffects = hasEffects;
     this.candidates = candidates;
@@ -105,14 +108,16 @@ export class CandidateOrder {
   }
 
   private readonly found: NextSeen = { kind: 'nothing', at: 0, changed: 0 };
-  /** Which key `found` is about, as long as it holds. */
+  /** The key for which `found` is valid, or -1. */
   private foundKey = -1;
 
   /**
-   * What can fill an open slot when the store holds what it does there: operations, or complements of classes. Those come first
-   * that must be made before something that was seen, the most urgent ahead (earliest deadline first: Jackson 1955); then those
-   * that nothing speaks against; then those that what was seen later would have to undo. A class comes before another that has
-   * fewer operations to spare.
+   * Lists the candidates for an open slot, given the current mod revisions. Each is an operation or the
+   * bitwise complement of a class. The order is:
+   *
+   * - changes that a later observation requires, earliest deadline first (Jackson 1955)
+   * - changes that nothing contradicts, preferring classes with more spare operations
+   * - changes that would have to be undone before a later observation
    */
   listAt(index: number, mod: Int32Array, usage: Usage): readonly number[] {
     const identified = this.candidates.identified[index];
@@ -135,7 +140,7 @@ export class CandidateOrder {
     const slot = this.slots.open[index] as number;
     const evidence = this.facts.evidence.get(slot);
     if (evidence === undefined) {
-      // Most often something calls for a change, and what nothing calls for can wait.
+      // Usually some change is required, so rank only those first.
       const best = this.bestOf(this.rankAll(index, mod, usage, true));
       if (best >= 0 && (this.ranks[best] as number) <= this.slots.count) return this.entries[best] as number;
       const guess = this.active.count > guessedKeysMin ? this.guess(index, slot, mod, usage) : null;
@@ -143,13 +148,13 @@ export class CandidateOrder {
       if (guess !== null) return guess;
     }
     const count = this.rankAll(index, mod, usage, false);
-    // If the best will not do, the list is asked for next.
+    // Cache the ranking: if the best candidate fails, `listAt` is called next.
     [this.ranked, this.rankedCount] = [index, count];
     const best = this.bestOf(count);
     return best < 0 ? null : (this.entries[best] as number);
   }
 
-  /** One of a few keys that nothing speaks against changing; null if there is none among them. */
+  /** Samples some keys and returns an uncontradicted candidate among them, or null. */
   private guess(index: number, slot: number, mod: Int32Array, usage: Usage): number | null {
     const { active } = this;
     let count = 0;
@@ -161,7 +166,7 @@ export class CandidateOrder {
     return best >= 0 && (this.ranks[best] as number) <= Rank.free ? (this.entries[best] as number) : null;
   }
 
-  /** Place of the first in order; -1 if there is none. */
+  /** The index of the best-ranked entry, or -1 if there is none. */
   private bestOf(count: number): number {
     const { entries, ranks } = this;
     let best = -1;
@@ -175,7 +180,10 @@ export class CandidateOrder {
     return best;
   }
 
-  /** Fills `entries` and `ranks`; returns how many there are. `calledFor`: only keys that something calls for a change of. */
+  /**
+   * Fills `entries` and `ranks`, and returns their count. With `calledFor`, ranks only the keys that must
+   * change.
+   */
   private rankAll(index: number, mod: Int32Array, usage: Usage, calledFor: boolean): number {
     const slot = this.slots.open[index] as number;
     this.ranked = -1;
@@ -187,13 +195,13 @@ export class CandidateOrder {
     active.moveTo(index);
     for (let at = 0; at < active.count; at++) {
       const key = active.keys[at] as number;
-      if (calledFor && !required.isCalledFor(key, slot, mod[key] as number, usage.spent)) continue;
+      if (calledFor && !required.isRequired(key, slot, mod[key] as number, usage.spent)) continue;
       count = this.rankClasses(key, slot, false, mod, usage, count);
     }
     return count;
   }
 
-  /** Those outside of classes, the first of `entries`. */
+  /** Ranks the candidates that belong to no class. They come first in `entries`. */
   private rankOthers(
     index: number,
     slot: number,
@@ -215,7 +223,8 @@ export class CandidateOrder {
       let rank = certain.length === 0 ? Rank.free : Infinity;
       for (const key of certain) {
         const until = this.rank(key, true, slot, mod[key] as number, usage.spent);
-        // A blind put can be made later, a swap not behind another change of its key: it comes first, and in time if it is counted on.
+        // A blind put can wait, but a swap fails after any other change of its key. So a swap goes first, and
+        // by its own deadline if it is needed.
         const isNeeded = until < Rank.free && this.supply.spare(key, slot, usage.extra) < 0;
         const due = isNeeded ? Math.min(until, highest) : until;
         rank = Math.min(rank, due < Rank.free ? due - 0.5 : due);
@@ -227,7 +236,7 @@ export class CandidateOrder {
     return count;
   }
 
-  /** Adds the classes of the one key that was seen to be changed there. */
+  /** Adds the classes of the single key that was observed to change at this slot. */
   private rankSeen(
     slot: number,
     evidence: readonly ObservedWrite[],
@@ -241,7 +250,7 @@ export class CandidateOrder {
     return this.rankClasses(key, slot, true, mod, usage, count);
   }
 
-  /** Adds the classes of a key to `entries`; what holds for the key is found out once for all of them. */
+  /** Adds a key's classes to `entries`, computing the per-key facts only once. */
   private rankClasses(
     key: number,
     slot: number,
@@ -258,7 +267,7 @@ export class CandidateOrder {
     for (let number = this.firstClass[key] as number; classes[number]?.key === key; number++) {
       const each = classes[number] as OpenClass;
       const { isPut, isCreate } = each;
-      // While versions are counted the key is not deleted.
+      // A key is not deleted within a segment, where its versions are counted.
       if ((lowestOfClass[number] as number) > slot || (!isPut && (isSeen || segment >= 0))) continue;
       let rank: number;
       if (!this.hasFree(each, usage.firstFree[number] as number, slot)) rank = Rank.usedUp;
@@ -271,20 +280,20 @@ export class CandidateOrder {
         rank = spare > 0 ? Rank.free - Math.min(spare, 2 ** 20) : Rank.scarce;
       }
       if (rank === Rank.never && !isSeen) continue;
-      if (rank === Rank.against && !this.canTurnBack(key, isPut, usage)) rank = Rank.nothing;
+      if (rank === Rank.against && !this.canUndo(key, isPut, usage)) rank = Rank.nothing;
       entries[count] = ~number;
       ranks[count++] = rank;
     }
     return count;
   }
 
-  /** Whether nobody can delete the key before it is seen to be absent: then it was not put since it was written last. */
-  private cannotGo(key: number, absentAt: number): boolean {
+  /** Whether no operation can delete the key before it is observed absent. If so, it cannot be put here. */
+  private cannotBeDeleted(key: number, absentAt: number): boolean {
     return absentAt < (this.candidates.deletedFrom[key] as number) && !this.hasEffects;
   }
 
-  /** Whether a change that what is seen next speaks against can be undone before that, by one like it. */
-  private canTurnBack(key: number, isPut: boolean, { firstFree }: Usage): boolean {
+  /** Whether an open operation can undo this change before the next observation contradicts it. */
+  private canUndo(key: number, isPut: boolean, { firstFree }: Usage): boolean {
     const { classes } = this.candidates;
     for (let number = this.firstClass[key] as number; classes[number]?.key === key; number++) {
       const each = classes[number] as OpenClass;
@@ -298,7 +307,7 @@ export class CandidateOrder {
     return (this.candidates.lowest[members[firstFree] as number] as number) <= slot;
   }
 
-  /** The last slot of a segment in which a change that nobody saw can have been made. */
+  /** The last slot of a segment at which an unobserved change can have happened. */
   private deadlineOf(key: number, segment: number): number {
     const known = this.deadlines[segment] as number;
     if (known > 0) return known;
@@ -308,7 +317,7 @@ export class CandidateOrder {
     let slot = facts.segmentTo[segment] as number;
     let at = lowerBound(from, slot, first, start[key + 1] as number) - 1;
     let last = lowerBound(hidden, slot, 0, hidden.length) - 1;
-    // Over every time in which the key is known to have been left alone.
+    // Skip back over the intervals in which the key is known to be unchanged.
     for (; at >= first && last >= 0 && (until[at] as number) >= (hidden[last] as number); at--) {
       if ((from[at] as number) >= (hidden[last] as number)) continue;
       slot = from[at] as number;
@@ -319,12 +328,12 @@ export class CandidateOrder {
     return deadline;
   }
 
-  /** The slot until which the change must have been made, or one of `Rank`. */
+  /** Returns the slot by which the change is required, or a `Rank` value. */
   private rank(key: number, isPut: boolean, slot: number, mod: number, spent: Int32Array): number {
     const { facts, found } = this;
     const segment = isPut ? facts.segmentAt(key, slot) : -1;
     if (segment >= 0) {
-      // Before all others: a swap without an answer asked for this revision, and any other would make it impossible.
+      // Top priority: an open swap expects this mod revision, and any other choice would make it fail.
       if (this.schedule.isExpected(key, slot)) return 1;
       const planned = this.schedule.slotOf(segment, spent[segment] as number);
       if (planned > slot && this.schedule.isExpected(key, planned)) return Rank.scarce;
@@ -340,7 +349,7 @@ export class CandidateOrder {
       if (kind === 'present')
         return exists ? Math.min(changed, Rank.free) : this.schedule.slotBefore(key, at);
       if (kind === 'absent') {
-        if (this.cannotGo(key, at)) return Rank.never;
+        if (this.cannotBeDeleted(key, at)) return Rank.never;
         return exists ? Rank.undone : Rank.against;
       }
       return Math.min(changed, Rank.free);
@@ -351,23 +360,25 @@ export class CandidateOrder {
 }
 
 /**
- * Which keys can have been changed at an open slot, as far as that is known before any slot is filled. A key enters and leaves as a
- * search goes from slot to slot, so that a slot costs what can have changed there, however many keys there are. Linear in what
- * is known of the keys.
+ * The keys that can change at the current open slot, according to facts known before the search. Keys enter
+ * and leave the set as the search moves, so the cost of a slot does not depend on the total number of keys.
  */
 class ActiveKeys {
-  /** The first `count` are active, in no order that means anything. */
+  /** The first `count` entries are the active keys, unordered. */
   readonly keys: Int32Array;
   count = 0;
   private readonly place: Int32Array;
-  /** Keys that become active when the search comes to an open slot: `enter.value[enter.start[index]]` up to the next start. */
+  /**
+   * Keys that become active when the search comes to an open slot: `enter.value[enter.start[index]]` up to
+   * the next start.
+   */
   private readonly enter: Lists;
-  /** Keys that are active at the open slot before this one and no more here. */
+  /** The keys that stop being active at each open slot. */
   private readonly leave: Lists;
-  /** Index of the open slot that it stands at. */
+  /** The index of the current open slot. */
   private at = -1;
 
-  /** `lowest`: per key the first slot from which on it is of interest; Infinity: never. */
+  /** `lowest` gives, per key, the first slot at which it can change (Infinity for never). */
   constructor(slots: Slots, facts: KeyFacts, lowest: Float64Array) {
     this.keys = new Int32Array(lowest.length);
     this.place = new Int32Array(lowest.length).fill(-1);
@@ -416,8 +427,8 @@ class ActiveKeys {
 }
 
 /**
- * Calls back with the stretches [start, end) of indexes of open slots at which a key can have been changed: nobody saw an older
- * change behind them, and no count of versions is complete without them.
+ * Calls `found` with each range [start, end) of open slot indexes at which a key can change. That excludes
+ * intervals in which the key is known to be unchanged, and segments whose versions are all accounted for.
  */
 function collect(
   slots: Slots,
@@ -431,17 +442,17 @@ function collect(
   const [firstCalm, endCalm] = [facts.calm.start[key] as number, facts.calm.start[key + 1] as number];
   const segmentEnd = facts.segmentStart[key + 1] as number;
   let segment = facts.segmentStart[key] as number;
-  /** Of the first calm that begins at the slot or behind it. */
+  /** The first unchanged interval that starts at or after the slot. */
   let calm = firstCalm;
   let start = -1;
   for (let index = slots.openBelowOrAt(lowest - 1); index < open.length;) {
     const slot = open[index] as number;
     while (calm < endCalm && (from[calm] as number) < slot) calm++;
     while (segment < segmentEnd && (facts.segmentTo[segment] as number) < slot) segment++;
-    // What changes next: a calm begins, or a segment begins or ends.
+    // The next boundary: an unchanged interval starts, or a segment starts or ends.
     let next = calm < endCalm ? (from[calm] as number) : Infinity;
     let isFree = true;
-    // The last one that began before the slot reaches furthest: those before it end where it begins.
+    // Intervals do not overlap, so only the last one that started before the slot can contain it.
     if (calm > firstCalm && (until[calm - 1] as number) >= slot) {
       isFree = false;
       next = Math.min(next, until[calm - 1] as number);
@@ -461,16 +472,19 @@ function collect(
   if (start >= 0) found(start, open.length);
 }
 
-/** What calls for a change of a key; at or above 0: the segment in which versions count changes that nobody saw. */
-const Call = { nothing: -1, ifAbsent: -2, ifPresent: -3, perhaps: -4 } as const;
+/**
+ * The condition under which a key must change. A value of 0 or more is instead a segment whose version count
+ * implies unobserved changes.
+ */
+const Requirement = { nothing: -1, ifAbsent: -2, ifPresent: -3, perhaps: -4 } as const;
 
 /**
- * Whether something that was seen later calls for a change of a key. Asked at one open slot after the other for every key that can
- * have been changed there; most are told from what was found out at an earlier slot.
+ * Determines whether a later observation requires a key to change. It is queried for every active key at
+ * every open slot, so it caches each result for a range of slots.
  */
 export class RequiredChanges {
   private readonly facts: KeyFacts;
-  /** Per key: what was found out holds at slots [from, until]. */
+  /** Per key: the cached result is valid for the slots [from, until]. */
   private readonly from: Int32Array;
   private readonly until: Int32Array;
   private readonly call: Int32Array;
@@ -482,16 +496,16 @@ export class RequiredChanges {
     this.call = new Int32Array(keys);
   }
 
-  /** `mod`: 0 if the key is absent at the slot. `spent`: per segment, changes that were made in it. */
-  isCalledFor(key: number, slot: number, mod: number, spent: Int32Array): boolean {
-    if (slot > (this.until[key] as number) || slot < (this.from[key] as number)) this.look(key, slot);
+  /** `mod` is 0 if the key is absent at the slot. `spent` counts the changes made in each segment. */
+  isRequired(key: number, slot: number, mod: number, spent: Int32Array): boolean {
+    if (slot > (this.until[key] as number) || slot < (this.from[key] as number)) this.refresh(key, slot);
     const call = this.call[key] as number;
     if (call >= 0) return (spent[call] as number) < (this.facts.quota[call] as number);
-    if (call === Call.nothing) return false;
-    return call === Call.perhaps || (call === Call.ifAbsent) === (mod === 0);
+    if (call === Requirement.nothing) return false;
+    return call === Requirement.perhaps || (call === Requirement.ifAbsent) === (mod === 0);
   }
 
-  private look(key: number, slot: number): void {
+  private refresh(key: number, slot: number): void {
     const { facts } = this;
     const segment = facts.segmentEndingFrom(key, slot);
     this.from[key] = slot;
@@ -508,11 +522,11 @@ export class RequiredChanges {
     this.until[key] = Math.min(rewritten - 1, present, absent, differs, end);
     this.call[key] =
       differs < rewritten
-        ? Call.perhaps
+        ? Requirement.perhaps
         : present < rewritten && present <= absent
-          ? Call.ifAbsent
+          ? Requirement.ifAbsent
           : absent < rewritten
-            ? Call.ifPresent
-            : Call.nothing;
+            ? Requirement.ifPresent
+            : Requirement.nothing;
   }
 }

@@ -1,7 +1,7 @@
-/** Which unanswered operations can have made which open revisions, as far as that can be told without a replay. */
+/** Computes, without a replay, which open operations can have produced which open revisions. */
 import type { Compare } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
-import { requestText } from '../history/call_words.ts';
+import { requestText } from '../history/call_format.ts';
 import {
   type EtcdRequest,
   type EtcdResponse,
@@ -19,7 +19,7 @@ import type { Slots } from './slots.ts';
 /** What an open operation may do to one key. */
 interface Effect {
   readonly key: number;
-  /** Null: delete it. Undefined: put it with the value that it has. */
+  /** The value written. Null for a delete, undefined for a put that keeps the current value. */
   readonly value: ByteString | null | undefined;
 }
 
@@ -27,17 +27,17 @@ export interface Candidate {
   readonly operation: number;
   readonly lowest: number;
   readonly highest: number;
-  /** All that it may do. */
+  /** Every effect that it may have. */
   readonly effects: readonly Effect[];
-  /** It can only have made a revision by changing each of these. */
+  /** The keys that it changes whenever it produces a revision. */
   readonly certain: readonly number[];
-  /** The mod revision of its key with which alone it has an effect; -1 if there is no such. */
+  /** The mod revision that its key must have for it to take effect. -1 if there is no such condition. */
   readonly expects: number;
 }
 
 /**
- * Open operations that can stand in for each other: blind puts of one key, puts of it if it is absent, blind deletes of it. In lists of
- * candidates a class is the complement of its number.
+ * Interchangeable open operations on one key: blind puts, puts if absent, or blind deletes. Candidate lists
+ * encode a class as the bitwise complement of its index.
  */
 export interface OpenClass {
   readonly key: number;
@@ -53,15 +53,18 @@ const listedMax = 20_000_000;
 type ByEffect = Map<number, Map<Candidate['effects'][number]['value'], Candidate[]>>;
 
 export class Candidates {
-  /** Those of one key next to each other. */
+  /** The classes of one key are contiguous. */
   readonly classes: readonly OpenClass[];
-  /** Per index of an open slot whose change was seen: the operations that explain what was seen; null for the others. */
+  /**
+   * Per open slot index: the operations that explain its observed change. Null if the change was not
+   * observed.
+   */
   readonly identified: readonly (number[] | null)[];
-  /** Operations outside of classes that are not needed elsewhere, in order of the lowest slot they fit. */
+  /** Unassigned operations that belong to no class, sorted by the lowest slot they fit. */
   singles: readonly Candidate[] = [];
-  /** Per index of an open slot: those of them that may fit. */
+  /** Per open slot index: the `singles` that may fit. */
   readonly others: (readonly Candidate[])[] = [];
-  /** Per operation: 1 if it is needed in a slot for what was seen of it there. */
+  /** Per operation: 1 if it is the only explanation for some observed change. */
   readonly assigned: Uint8Array;
   /** Per key: the lowest slot at which some open operation can touch it. */
   readonly touchedFrom: Float64Array;
@@ -69,14 +72,14 @@ export class Candidates {
   readonly deletedFrom: Float64Array;
   /** Lowest slot per open operation. */
   readonly lowest: Float64Array;
-  /** The lists grew too long to be of use. */
+  /** True if the candidate lists grew too long to be useful. */
   readonly tooMany: boolean;
   readonly facts: KeyFacts;
   /** Per open operation that is not plain: keys that it changes whenever it changes anything. */
   private readonly certain = new Map<number, readonly number[]>();
   /** Per open operation that is not plain: all that it may do. */
   private readonly effects = new Map<number, readonly Effect[]>();
-  /** Per key: 1 if somebody compares its value, sorts by it, or shows it without its mod revision. */
+  /** Per key: 1 if some operation compares its value, sorts by it, or returns it without its mod revision. */
   private readonly hasComparedValue: Uint8Array;
   /** Per operation: 1 if it is one of several that explain what was seen in a slot. */
   private readonly wanted: Uint8Array;
@@ -101,7 +104,10 @@ export class Candidates {
     this.tooMany = !this.fillRest(all);
   }
 
-  /** What is the only candidate of a slot is none of any other, which may leave those with only one. */
+  /**
+   * Unit propagation: a slot's only candidate is removed from all other slots, which may leave those with
+   * only one.
+   */
   private propagate(): void {
     const { identified } = this;
     const within = new Map<number, number[]>();
@@ -124,7 +130,7 @@ export class Candidates {
     }
   }
 
-  /** The short way for a plain one. */
+  /** Fast path for a plain operation. */
   private plainCandidate(i: number): Candidate {
     const { columns } = this.plan;
     const key = columns.key[i] as number;
@@ -147,15 +153,15 @@ export class Candidates {
     const effects: Effect[] = [];
     this.effectsOf(operation.input, effects);
     this.effects.set(i, effects);
-    const isAnswered = plan.columns.role[i] === Role.revoke;
+    const isCompleted = plan.columns.role[i] === Role.revoke;
     const own = (plan.columns.revision[i] as number) - slots.initial;
-    const lowest = isAnswered ? (slots.fits(i, own) ? own : Infinity) : slots.lowestSlot(i);
+    const lowest = isCompleted ? (slots.fits(i, own) ? own : Infinity) : slots.lowestSlot(i);
     this.lowest[i] = lowest;
     for (const { key, value } of effects) {
       if (lowest < (this.touchedFrom[key] as number)) this.touchedFrom[key] = lowest;
       if (value === null && lowest < (this.deletedFrom[key] as number)) this.deletedFrom[key] = lowest;
     }
-    const highest = isAnswered ? own : this.highestSlot(operation.input);
+    const highest = isCompleted ? own : this.highestSlot(operation.input);
     const certain = this.certainKeys(operation.input);
     this.certain.set(i, certain);
     const { input } = operation;
@@ -261,7 +267,7 @@ export class Candidates {
     return true;
   }
 
-  // --- slots whose change somebody saw
+  // --- slots with an observed change
 
   private identify(all: readonly Candidate[]): (number[] | null)[] {
     const { facts, slots } = this;
@@ -279,7 +285,7 @@ export class Candidates {
       if (text === undefined && first === undefined) return;
       const possible = text !== undefined ? byText.get(text) : this.explainers(byKey, first as ObservedWrite);
       const list: number[] = [];
-      // Explainers of the first are those of all if there are no others.
+      // With a single observation, its explainers need no further test.
       const isExplained = text === undefined && evidence.length === 1;
       for (const candidate of possible ?? []) {
         if (this.fits(candidate, slot) && (isExplained || explainsAll(candidate, evidence)))
@@ -336,8 +342,8 @@ export class Candidates {
   }
 
   /**
-   * Blind puts of a key differ in what they write, which matters only where somebody sees it: then they are assigned, or one of several
-   * is wanted, so that it matters which of them stands elsewhere.
+   * Returns a candidate's class, or -1. Blind puts of a key are interchangeable only if their values are not
+   * observed. A put that may explain an observation therefore gets no class.
    */
   private classOf({ operation, expects, certain }: Candidate): number {
     if (this.assigned[operation] === 1) return -1;
@@ -364,7 +370,7 @@ export class Candidates {
     return input.kind === 'put' && isBlindPut(input.put) ? Plain.put : Plain.no;
   }
 
-  /** False if there is too much to list. */
+  /** Fills `singles` and `others`. Returns false if the lists grow too long. */
   private fillRest(all: readonly Candidate[]): boolean {
     const { slots, identified, others } = this;
     const inClass = new Uint8Array(this.plan.count);
@@ -409,14 +415,15 @@ export function explainsAll({ effects }: Candidate, evidence: readonly ObservedW
   );
 }
 
-/** Per key: 1 if somebody compares its value, sorts by it, or shows it without its mod revision. */
+/** Per key: 1 if some operation compares its value, sorts by it, or returns it without its mod revision. */
 function comparedValues(plan: PackedHistory): Uint8Array {
   const { table } = plan;
   const compared = new Uint8Array(table.size);
   const mark = (key: ByteString, rangeEnd?: ByteString): void =>
     table.visit(key, rangeEnd, (id) => (compared[id] = 1));
   const visit = (input: EtcdRequest): void => {
-    // What a put keeps was written by another, whom its answer does not name.
+    // A put with ignore_value keeps another operation's value, and its response does not identify that
+    // operation.
     if (input.kind === 'put' && input.put.ignore_value === true) mark(input.put.key);
     if (input.kind === 'range' && input.range.sort_target === 'VALUE')
       mark(input.range.key, input.range.range_end);

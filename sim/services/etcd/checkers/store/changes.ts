@@ -1,4 +1,6 @@
-/** The changes that the store made, in order, as far as a history's answers tell them: what watches and leases are judged by. */
+/**
+ * The store's changes, reconstructed from a history's responses. The watch checks compare events with them.
+ */
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 import { type LeaseId, noLease } from '../history/etcd_history.ts';
 import type { KeyTable } from './key_table.ts';
@@ -6,16 +8,18 @@ import type { PackedHistory } from './packed_history.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
 
-/** Every change of every key in the order in which the store made them: what watchers are promised to hear. */
+/**
+ * Every change of every key, in the order that the store applied them and that watchers must receive them.
+ */
 export class Changes {
   readonly table: KeyTable;
   readonly initialRevision: number;
   lastRevision: number;
-  // Per change.
+  // One entry per change.
   readonly revision: number[] = [];
   readonly key: number[] = [];
   readonly value: ByteString[] = [];
-  /** 0 for a delete. */
+  /** The create revision. 0 for a delete. */
   readonly create: number[] = [];
   readonly version: number[] = [];
   readonly lease: LeaseId[] = [];
@@ -46,7 +50,7 @@ export class Changes {
     return low;
   }
 
-  /** Whether the change found its key existing. */
+  /** Whether the key existed before the change. */
   foundKey(change: number): boolean {
     const previous = this.previous[change] as number;
     return previous >= 0 && this.create[previous] !== 0;
@@ -73,7 +77,7 @@ export class Changes {
   }
 }
 
-/** A store that writes down what changes. */
+/** A replay store that records its changes. */
 class RecordingStore extends ReplayStore {
   private readonly changes: Changes;
   private readonly leases: readonly LeaseId[];
@@ -96,7 +100,10 @@ class RecordingStore extends ReplayStore {
   }
 }
 
-/** Replays an order that was found to explain the history: `makers` names the operation that made each revision. */
+/**
+ * Replays a valid linearization and records its changes. `makers` gives the operation that produced each
+ * revision.
+ */
 export function changesOf(plan: PackedHistory, initialRevision: number, makers: Int32Array): Changes {
   const changes = new Changes(plan.table, initialRevision);
   const store = new RecordingStore(plan, changes);

@@ -1,12 +1,22 @@
 /**
- * Linearizability of etcd's whole store, by the revisions that its answers carry: `checkStore`.
+ * Checks linearizability of etcd's whole store, using the revisions in its responses. The entry point is
+ * `checkStore`.
  *
- * A revision counts the changes of the store, so that answers nearly tell the order by themselves: each write names the revision that it made,
- * each read the one that it saw. What is left to check is that no two writes made the same one, that real time agrees with the order, and that a
- * replay gives the same answers. All of that is linear in the history. Only revisions that no answer names have to be searched for.
+ * Revisions almost determine the order: each write reports the revision it produced, and each read the
+ * revision it saw. It remains to check that no two writes share a revision, that the order respects real
+ * time, and that a replay yields the same responses. All of that takes linear time. A search is needed only
+ * for revisions that no response claims.
+ *
+ * Terms used in this directory:
+ *
+ * - slot: a revision, counted from the initial one. Its maker is the operation that produced it.
+ * - open slot: a slot that no response claims.
+ * - open operation: a write with an unknown outcome, which may have produced an open slot.
+ * - bucket: the operations that observed the state at one slot.
+ * - plain operation: a single-key put, get, delete or swap without special options (columns.ts).
  */
 import { type EtcdHistory, grantedLease } from '../history/etcd_history.ts';
-import { type Budget, spentText } from '../../../../checkers/linearizability/model.ts';
+import { type Budget, describeSpentBudget } from '../../../../checkers/linearizability/model.ts';
 import {
   type HistoryCheck,
   type TimeText,
@@ -21,58 +31,67 @@ import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
 import { type Guess, StoreSearch, type StoreSearchResult } from './search.ts';
 import { Slots } from './slots.ts';
-import { Watched } from './watched.ts';
+import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, groupedCount, withRemark } from '../../../../checkers/history/messages.ts';
 
 export const storeGuarantee = {
   id: 'store/linearizability',
   guarantee:
-    'All answers are those of one order of all operations on all keys, in which revisions count the changes and nothing moves before its call or behind its answer (etcd: KV API guarantees, strict serializability).',
+    'All responses fit one order of all operations on all keys, in which revisions count the changes and each operation lies between its call and its response (etcd: KV API guarantees, strict serializability).',
 } as const;
 
-/** Steps are attempts to fill revisions that nobody said they made. */
+/** A step of the budget is one attempt to fill an open slot. */
 export interface StoreOptions extends Budget {
-  /** How sentences tell times; milliseconds unless told. */
+  /** Formats times in messages. Default: milliseconds of virtual time. */
   readonly time?: TimeText;
-  /** Revision of the empty store that the history begins with; etcd's is 1. */
+  /** The revision of the empty store at the start of the history. Default: 1, as in etcd. */
   readonly initialRevision?: number;
 }
 
 export interface StoreReport {
-  /** `inapplicable`: an answer carries no revision, so that this check can't tell. */
+  /** `inapplicable` if a response carries no revision. */
   readonly verdict: 'linearizable' | 'violation' | 'unknown' | 'inapplicable';
   readonly check: HistoryCheck;
   readonly violation: StoreViolation | null;
-  /** Ids of the operations that made the revisions from the first on; -1 - n for a lease that ran out. Empty unless linearizable. */
+  /**
+   * The ids of the operations that produced each revision, in order. A lease expiry has a negative id. Empty
+   * unless linearizable.
+   */
   readonly order: () => readonly number[];
   readonly steps: number;
-  /** Every change of every key, for the checks of watches; null unless linearizable. */
+  /** Every change of every key, for the watch checks. Null unless linearizable. */
   readonly changes: () => Changes | null;
 }
 
-/** Judges a history by revisions. `renewalsHold`: else a lease may run out at any time after that of its grant. */
+/**
+ * Checks a history by its revisions. Unless `renewalsHold`, renewals are ignored and a lease may expire at
+ * any time after its initial TTL.
+ */
 export function checkStore(history: EtcdHistory, options: StoreOptions, renewalsHold = false): StoreReport {
   const packed = new PackedHistory(history.operations.length, renewalsHold);
   for (const operation of history.operations) packed.add(operation);
   return checkPacked(packed, history, options);
 }
 
-/** The same for a history that was packed while it was recorded or read; `history` holds what else was seen. */
+/**
+ * Like `checkStore`, for a history that is already in columnar form. `history` supplies the watches and WAL
+ * entries.
+ */
 export function checkPacked(
   plan: PackedHistory,
   history: Observed,
   { time = virtualTime, initialRevision = 1, ...budget }: StoreOptions,
 ): StoreReport {
   const explainer = new StoreExplainer(plan, initialRevision, time);
-  const { verdict, detail, steps, finding, makers } = judge(
+  const { verdict, detail, steps, finding, makers } = decide(
     plan,
     history,
     explainer,
     budget,
     initialRevision,
   );
-  const violation = finding === null ? null : explained(plan, history, explainer, finding, initialRevision);
+  const violation = finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision);
   return {
     verdict,
     check: checkOf(plan, verdict, detail),
@@ -85,35 +104,35 @@ export function checkPacked(
 
 type Observed = Pick<EtcdHistory, 'watches' | 'persisted'>;
 
-interface Judged {
+interface StoreVerdict {
   readonly verdict: StoreReport['verdict'];
   readonly detail: StructuredMessage | null;
   readonly steps: number;
-  /** Of a violation. */
+  /** Set for a violation. */
   readonly finding: Finding | null;
-  /** Per slot the operation that made it; null unless linearizable. */
+  /** Per slot, the operation that produced it. Null unless linearizable. */
   readonly makers: Int32Array | null;
 }
 
-function judge(
+function decide(
   plan: PackedHistory,
   history: Observed,
   explainer: StoreExplainer,
   budget: Budget,
   initialRevision: number,
-): Judged {
+): StoreVerdict {
   plan.finish(history.watches);
   if (plan.lastRevision < initialRevision) plan.lastRevision = initialRevision;
-  const violation = (finding: Finding, steps = 0): Judged => {
+  const violation = (finding: Finding, steps = 0): StoreVerdict => {
     return { verdict: 'violation', detail: null, steps, finding, makers: null };
   };
-  const undecided = (verdict: 'unknown' | 'inapplicable', detail: StructuredMessage, steps = 0): Judged => {
+  const undecided = (verdict: 'unknown' | 'inapplicable', detail: StructuredMessage, steps = 0): StoreVerdict => {
     return { verdict, detail, steps, finding: null, makers: null };
   };
   if (plan.withoutRevision >= 0)
     return undecided(
       'inapplicable',
-      msg('store/missing-revision', 'an answer carries no revision, or one that is too large'),
+      msg('store/missing-revision', 'a response carries no revision, or one that is too large'),
     );
   const missing = plan.lastRevision - initialRevision - plan.writes - plan.open.length;
   if (missing > 0) return violation(explainer.tooFew(missing));
@@ -128,17 +147,17 @@ function judge(
     searchWith(plan, slots, compactions, history, budget, ruledOut);
   const { found, order } = search([]);
   if (found === null)
-    return undecided('unknown', msg('store/too-many-unknown', 'too many operations without an answer'));
+    return undecided('unknown', msg('store/too-many-unknown', 'too many operations without a response'));
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
-  if (found.verdict === 'unknown') return undecided('unknown', spentText(budget), steps);
+  if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
   const makers = fittingLeases(plan, slots, found.makers, search);
   if (makers === 'unknown')
     return undecided(
       'unknown',
-      msg('store/too-many-unknown', 'too many operations without an answer'),
+      msg('store/too-many-unknown', 'too many operations without a response'),
       steps,
     );
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
@@ -148,15 +167,16 @@ function judge(
 const searchesMax = 16;
 
 /**
- * The search knows nothing of refusals: it may let a lease delete a key when somebody had found that lease gone. Then one of the guesses on which
- * the clash rests is wrong, and it is asked for an order without each in turn. Returns the makers of one that fits; what is wrong with the first
- * only if it is certain that none does.
+ * Finds an order that also fits the lease operations. The search ignores lease errors, so it may let a lease
+ * delete a key after a client found that lease gone. One of the guesses behind such a conflict must be wrong,
+ * so this repeats the search without each guess in turn. Returns the makers of a fitting order, or the first
+ * conflict if certainly none fits.
  */
 function fittingLeases(
   plan: PackedHistory,
   slots: Slots,
   first: Int32Array,
-  search: (ruledOut: readonly Guess[]) => Searched,
+  search: (ruledOut: readonly Guess[]) => SearchOutcome,
 ): Int32Array | LeaseClash | 'unknown' {
   let searches = 0;
   const fitting = (makers: Int32Array, ruledOut: readonly Guess[]): Int32Array | LeaseClash | 'unknown' => {
@@ -175,10 +195,10 @@ function fittingLeases(
   return fitting(first, []);
 }
 
-/** Steps for one question of an explanation. */
+/** The step limit for each search made while explaining a violation. */
 const explainingStepsMax = 20_000;
 
-function explained(
+function explainFinding(
   plan: PackedHistory,
   history: Observed,
   explainer: StoreExplainer,
@@ -188,8 +208,8 @@ function explained(
   const parts = new SubHistory(
     plan,
     (packed) => {
-      const words = new StoreExplainer(packed, initialRevision, virtualTime);
-      const { verdict } = judge(packed, history, words, { stepsMax: explainingStepsMax }, initialRevision);
+      const partExplainer = new StoreExplainer(packed, initialRevision, virtualTime);
+      const { verdict } = decide(packed, history, partExplainer, { stepsMax: explainingStepsMax }, initialRevision);
       return verdict === 'inapplicable' ? 'unknown' : verdict;
     },
     finding.culprit,
@@ -197,16 +217,16 @@ function explained(
   return explainer.violation(finding, parts.find(finding.others));
 }
 
-interface Searched {
-  /** Null: too much to list. */
+interface SearchOutcome {
+  /** Null if there are too many candidates to list. */
   readonly found: StoreSearchResult | null;
-  /** Null: no revision is open, or there is too much to list. */
+  /** Null if no slot is open or there are too many candidates. */
   readonly order: CandidateOrder | null;
 }
 
 /**
- * Searches with all that watchers heard. If nothing explains that, then without what they heard beyond the changes: whether that was
- * a mistake of the watch is for the checks of watches to say.
+ * Searches with the watch events as extra constraints. If no order fits those, searches again without them,
+ * and leaves it to the watch checks to report the faulty watch.
  */
 function searchWith(
   plan: PackedHistory,
@@ -215,9 +235,9 @@ function searchWith(
   history: Observed,
   budget: Budget,
   ruledOut: readonly Guess[],
-): Searched {
+): SearchOutcome {
   const [firstOpen] = slots.open;
-  const search = (watched: Watched | null): Searched => {
+  const search = (watched: WatchConstraints | null): SearchOutcome => {
     const past = watched === null ? plan.past : [...plan.past, ...watched.reads()].sort(comparePastReads);
     const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
     if (firstOpen !== undefined && order === null) return { found: null, order };
@@ -227,22 +247,23 @@ function searchWith(
     };
   };
   if (firstOpen === undefined || history.watches.length === 0) return search(null);
-  const withAll = search(new Watched(history.watches, plan.table, firstOpen + slots.initial));
+  const withAll = search(new WatchConstraints(history.watches, plan.table, firstOpen + slots.initial));
   if (withAll.found?.verdict === 'linearizable') return withAll;
   const without = search(null);
-  // An order that fits the watchers may be among those that were not tried: no watch is to be held against another one.
+  // If the first search was undecided, an order that fits the watches may exist. Do not check them against a
+  // different order.
   return withAll.found?.verdict !== 'violation' && without.found?.verdict === 'linearizable'
     ? withAll
     : without;
 }
 
-/** A read of a revision that was not there yet: a write's own is not there for its reads. */
+/** Whether a read targets a revision that did not exist yet. A write cannot read its own revision. */
 function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolean {
   const own = columns.role[by] === Role.write ? 1 : 0;
   return revision > (columns.revision[by] as number) - own;
 }
 
-/** A grant that names no revision, or has no answer, may have made its lease from the first moment on that real time allows. */
+/** A grant without a revision or a response may have created its lease at any point that real time allows. */
 function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
   const { leases, columns } = plan;
   const operation = plan.at(i);

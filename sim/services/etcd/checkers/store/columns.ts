@@ -1,13 +1,14 @@
 /**
- * A history's operations as columns of numbers: so that a million of them need neither a million objects nor a look at them.
+ * Stores a history's operations in typed arrays, so that a million operations do not need a million objects.
  *
- * Most of a history are puts, gets, deletes and compare-and-swaps of one key with nothing special to them ("plain" ones). Of those only
- * numbers and the value are kept, and the operation is put together again when somebody asks for it. All others keep their object.
+ * Most operations are "plain": a put, get, delete or compare-and-swap of one key without special options. For
+ * those, only numbers and the value are stored, and the object is rebuilt on demand. All others keep their
+ * object.
  *
- *     put(x, "5") at revision 7, answered    role write     plain put   key 3   revision 7   value "5"
- *     get(x) = "5" at revision 9             role observe   plain get   key 3   revision 9   value "5", mod 7, create 2, version 4
- *     put(y, "6"), no answer                 role open      plain put   key 4                value "6"
- *     txn of two puts at revision 8          role write     no          (the object is kept)
+ *     put(x, "5") at revision 7      role write     plain put   key 3   revision 7   value "5"
+ *     get(x) = "5" at revision 9     role observe   plain get   key 3   revision 9   value "5", mod 7, ...
+ *     put(y, "6"), no response       role open      plain put   key 4                value "6"
+ *     txn of two puts at revision 8  role write     no          (the object is kept)
  */
 import type {
   Compare,
@@ -20,7 +21,7 @@ import type {
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../../../core/limits.ts';
 import {
-  type DeleteRangeAnswer,
+  type DeleteRangeResult,
   type EtcdOperation,
   type EtcdRequest,
   type EtcdResponse,
@@ -34,39 +35,45 @@ import {
   isOneKey,
   noLease,
   type Pair,
-  type PutAnswer,
-  type RangeAnswer,
-  type TxnAnswer,
+  type PutResult,
+  type RangeResult,
+  type TxnResult,
 } from '../history/etcd_history.ts';
 import type { KeyTable } from './key_table.ts';
 
-/** What an operation is for the check. */
+/** An operation's role in the store check. */
 export const Role = {
-  /** Says nothing: refused, or a read without an answer. */
+  /** Irrelevant: a failed operation, or a read without a response. */
   none: 0,
-  /** Made the revision of its answer. */
+  /** Produced the revision in its response. */
   write: 1,
-  /** Saw the state at the revision of its answer. */
+  /** Observed the state at the revision in its response. */
   observe: 2,
-  /** Saw a state, but without a promise about real time. */
+  /** Observed a possibly stale state (a serializable read). */
   stale: 3,
-  /** May have made some revision: nobody heard. */
+  /** Got no response, and may have produced some revision. */
   open: 4,
-  /** An answered revoke: it made the revision of its answer if its lease had keys, else it only saw it. */
+  /**
+   * A completed revoke. It produced the revision in its response if the lease had keys, and otherwise only
+   * observed it.
+   */
   revoke: 5,
   grant: 6,
-  /** No revision in its answer: errors, compactions, renewals. */
+  /** Its response has no usable revision: errors, compactions and renewals. */
   unnumbered: 7,
 } as const;
 
 /**
- * Requests of one key with nothing to them: most of a history, and checked without a look at their objects. A swap is a put if
- * the mod revision is the expected one, else nothing or a get.
+ * The kinds of plain operation, which are checked from the columns alone. A swap is a put if the mod revision
+ * matches, and otherwise a no-op or a get.
  */
 export const Plain = { no: 0, put: 1, get: 2, delete: 3, swap: 4 } as const;
 
-/** A linearizable get of one key's newest pair, answered with all that etcd tells of it. */
-function isPlainGet(read: RangeRequest, { kvs, count }: RangeAnswer): boolean {
+/**
+ * Whether this is a linearizable get of one key's latest pair, with a mod revision and no lease in the
+ * response.
+ */
+function isPlainGet(read: RangeRequest, { kvs, count }: RangeResult): boolean {
   if (kvs.length > 1 || (count !== undefined && count !== kvs.length) || !isPlainRead(read)) return false;
   const pair = kvs[0];
   if (pair === undefined) return true;
@@ -74,7 +81,7 @@ function isPlainGet(read: RangeRequest, { kvs, count }: RangeAnswer): boolean {
   return key === read.key && mod_revision !== undefined && (lease === undefined || lease === noLease);
 }
 
-/** A read of one key's newest pair that asks for nothing special. */
+/** Whether this reads one key's latest pair without special options. */
 function isPlainRead(read: RangeRequest): boolean {
   const { range_end, revision, serializable, count_only, keys_only } = read;
   const isNewest = (revision === undefined || revision === 0) && serializable !== true;
@@ -82,7 +89,10 @@ function isPlainRead(read: RangeRequest): boolean {
   return isOneKey(range_end) && isNewest && isWhole;
 }
 
-/** A put of a key that is only made if the key has a certain mod revision, or is absent; else the key may be read. */
+/**
+ * Whether a txn puts one key if it has a given mod revision (or is absent), and otherwise at most reads that
+ * key.
+ */
 export function isPlainSwap({ compare: compares, success, failure }: TxnRequest): boolean {
   if (compares.length !== 1 || success.length !== 1 || failure.length > 1) return false;
   const compare = compares[0];
@@ -96,7 +106,7 @@ export function isPlainSwap({ compare: compares, success, failure }: TxnRequest)
   );
 }
 
-/** Nobody calls for a lease to run out: it is an open revoke, called when its time to live is over at the earliest. */
+/** Models a lease's expiry as an open revoke, called at the earliest time that the TTL can elapse. */
 export function expiryOf(operation: EtcdOperation, number: number): EtcdOperation | null {
   const { input, outcome, callNs, callSequence } = operation;
   if (input.kind !== 'lease_grant' || outcome.status === 'fail') return null;
@@ -116,7 +126,7 @@ export function expiryOf(operation: EtcdOperation, number: number): EtcdOperatio
   };
 }
 
-/** Whether an answer says that the request changed the store. */
+/** Whether the response shows that the request changed the store. */
 export function hasWritten(input: EtcdRequest, output: EtcdResponse): boolean {
   if (input.kind === 'put') return true;
   if (input.kind === 'delete_range') return output.kind === 'delete_range' && output.delete_range.deleted > 0;
@@ -130,7 +140,7 @@ export function hasWritten(input: EtcdRequest, output: EtcdResponse): boolean {
   return false;
 }
 
-/** Whether a request without an answer may have changed the store. */
+/** Whether a request without a response may have changed the store. */
 export function mayWrite(input: EtcdRequest): boolean {
   switch (input.kind) {
     case 'put':
@@ -144,39 +154,43 @@ export function mayWrite(input: EtcdRequest): boolean {
   }
 }
 
-/** Revisions above this are not etcd's: columns are 32 bits wide. */
+/** The largest supported revision. Columns are 32 bits wide. */
 export const revisionMax = 2 ** 31 - 2;
 
-/** The numbers of a history's operations, a column each. They grow by doubling. */
+/** One typed array per operation field. The arrays grow by doubling. */
 export class Columns {
   count = 0;
   role: Uint8Array<ArrayBuffer>;
   plain: Uint8Array<ArrayBuffer>;
-  /** Revision of the answer, where there is one. */
+  /** The revision in the response, if any. */
   revision: Int32Array<ArrayBuffer>;
-  /** Number of the key of a put or of a range of one key, else -1. */
+  /** The key number for a put or a single-key range, otherwise -1. */
   key: Int32Array<ArrayBuffer>;
-  /** No return: Infinity. */
+  /** Call and return times. An operation that never returned has Infinity. */
   callNs: Float64Array<ArrayBuffer>;
   callSequence: Float64Array<ArrayBuffer>;
   returnNs: Float64Array<ArrayBuffer>;
   returnSequence: Float64Array<ArrayBuffer>;
-  // Of plain gets what the pair told, 0 for what it did not (mod 0: absent). `lease` 1: it told that there is none.
+  // For plain gets, the returned pair's metadata, or 0 where not reported. `mod` 0 means that the key is
+  // absent. `lease` 1 means that the pair reported no lease.
   mod: Int32Array<ArrayBuffer>;
   create: Int32Array<ArrayBuffer>;
   version: Int32Array<ArrayBuffer>;
   lease: Uint8Array<ArrayBuffer>;
-  /** Of plain deletes how many keys went; of plain swaps 1 if the answer shows the pair that was found, 2 if it would have. */
+  /**
+   * For a plain delete, the number of keys deleted. For a plain swap, 1 if its failure branch read the key,
+   * and 2 if that read exists but has no result.
+   */
   detail: Uint8Array<ArrayBuffer>;
-  /** Of plain swaps the mod revision that was asked for. */
+  /** For a plain swap, the expected mod revision. */
   operand: Int32Array<ArrayBuffer>;
-  /** Of plain puts, gets and swaps: what was written or, by those that wrote nothing, seen; unanswered ones may write it. */
+  /** For a plain operation, the value that it wrote or may write, or else the value that it read. */
   readonly value: ByteString[];
-  /** Of plain swaps that wrote nothing: what they would have written. */
+  /** For a failed plain swap, the value that it would have written. */
   readonly unwritten = new Map<number, ByteString>();
   id: Float64Array<ArrayBuffer>;
   private process: Float64Array<ArrayBuffer>;
-  /** Numbers of the names of clients; 0 for none. */
+  /** Interned client names. 0 for none. */
   private client: Int32Array<ArrayBuffer>;
   private readonly clients: (string | undefined)[] = [undefined];
   private readonly clientNumbers = new Map<string, number>();
@@ -204,7 +218,10 @@ export class Columns {
     [this.id, this.process] = [numbers(), numbers()];
   }
 
-  /** Adds who and when; the rest is the caller's. Returns the position. */
+  /**
+   * Adds a row with the operation's identity and times, and returns its index. The caller fills in the other
+   * columns.
+   */
   add(operation: EtcdOperation): number {
     const i = this.count++;
     if (i === this.role.length) this.grow();
@@ -271,7 +288,7 @@ export class Columns {
     this.lease[i] = pair.lease === undefined ? 0 : 1;
   }
 
-  /** The pair that a plain get told, null for none. */
+  /** The pair that a plain get returned, or null. */
   pair(i: number, key: ByteString): Pair | null {
     const [mod_revision, create_revision, version] = [
       this.mod[i] as number,
@@ -292,7 +309,7 @@ export class Columns {
     };
   }
 
-  /** Who and when. */
+  /** An operation's identity and times. */
   common(
     i: number,
   ): Pick<
@@ -315,12 +332,15 @@ export class Columns {
 }
 
 /**
- * Puts, gets, deletes and swaps of one key with nothing to them, as numbers. They are most of a history, so that this is written
- * for speed: a function per kind of request, each of which sees only few shapes of objects, and nothing made for an operation.
+ * Converts plain operations to columns. This is the hot path, so each request kind has its own function,
+ * which sees few object shapes and allocates nothing.
  */
 
-/** Fills the columns of an answered operation. Returns its role; `none` if it is not a plain one, and has to be kept whole. */
-export function addAnsweredPlainly(
+/**
+ * Fills the columns of a completed operation and returns its role. Returns `none` if it is not plain, and the
+ * caller must keep the object.
+ */
+export function addPlainCompleted(
   columns: Columns,
   table: KeyTable,
   i: number,
@@ -348,7 +368,7 @@ export function addAnsweredPlainly(
   return role;
 }
 
-/** Writes down the revision of an answer; false if there is none. */
+/** Stores the response's revision. Returns false if it is missing or too large. */
 function addRevision(columns: Columns, i: number, header: Header | undefined): boolean {
   const revision = header === undefined ? undefined : header.revision;
   if (revision === undefined || revision > revisionMax) return false;
@@ -356,8 +376,8 @@ function addRevision(columns: Columns, i: number, header: Header | undefined): b
   return true;
 }
 
-/** The same of an operation without an answer; false if it is not a plain one. */
-export function addUnansweredPlainly(
+/** Fills the columns of an operation without a response. Returns false if it is not plain. */
+export function addPlainUnknown(
   columns: Columns,
   table: KeyTable,
   i: number,
@@ -368,7 +388,7 @@ export function addUnansweredPlainly(
     columns.value[i] = input.put.value ?? emptyByteString;
     columns.key[i] = table.intern(input.put.key);
   } else if (input.kind === 'range' && isPlainRead(input.range)) {
-    // It may have read anything, or nothing.
+    // A read without a response constrains nothing.
     columns.plain[i] = Plain.get;
     columns.key[i] = table.intern(input.range.key);
     return true;
@@ -396,9 +416,9 @@ function valueOf(write: RequestOp | undefined): ByteString {
   return (write?.kind === 'put' ? write.put.value : undefined) ?? emptyByteString;
 }
 
-function addPut(columns: Columns, table: KeyTable, i: number, put: PutRequest, answer: PutAnswer): number {
-  if (answer.prev_kv !== undefined || put.prev_kv === true || !isBlindPut(put)) return Role.none;
-  if (!addRevision(columns, i, answer.header)) return Role.none;
+function addPut(columns: Columns, table: KeyTable, i: number, put: PutRequest, result: PutResult): number {
+  if (result.prev_kv !== undefined || put.prev_kv === true || !isBlindPut(put)) return Role.none;
+  if (!addRevision(columns, i, result.header)) return Role.none;
   columns.plain[i] = Plain.put;
   columns.value[i] = put.value ?? emptyByteString;
   columns.key[i] = table.intern(put.key);
@@ -410,11 +430,11 @@ function addGet(
   table: KeyTable,
   i: number,
   read: RangeRequest,
-  answer: RangeAnswer,
+  result: RangeResult,
 ): number {
-  if (!isPlainGet(read, answer) || !addRevision(columns, i, answer.header)) return Role.none;
+  if (!isPlainGet(read, result) || !addRevision(columns, i, result.header)) return Role.none;
   columns.plain[i] = Plain.get;
-  const pair = answer.kvs[0];
+  const pair = result.kvs[0];
   if (pair !== undefined) columns.setPair(i, pair);
   columns.key[i] = table.intern(read.key);
   return Role.observe;
@@ -425,23 +445,23 @@ function addDelete(
   table: KeyTable,
   i: number,
   { key, range_end, prev_kv }: DeleteRangeRequest,
-  answer: DeleteRangeAnswer,
+  result: DeleteRangeResult,
 ): number {
-  // One that shows what it deleted is kept whole.
-  if (answer.deleted > 1 || foundByDelete(answer, prev_kv) !== undefined || !isOneKey(range_end))
+  // A delete that returns the previous pairs is not plain.
+  if (result.deleted > 1 || foundByDelete(result, prev_kv) !== undefined || !isOneKey(range_end))
     return Role.none;
-  if (!addRevision(columns, i, answer.header)) return Role.none;
+  if (!addRevision(columns, i, result.header)) return Role.none;
   columns.plain[i] = Plain.delete;
-  columns.detail[i] = answer.deleted;
+  columns.detail[i] = result.deleted;
   columns.key[i] = table.intern(key);
-  return answer.deleted === 1 ? Role.write : Role.observe;
+  return result.deleted === 1 ? Role.write : Role.observe;
 }
 
-function addSwap(columns: Columns, table: KeyTable, i: number, txn: TxnRequest, answer: TxnAnswer): number {
+function addSwap(columns: Columns, table: KeyTable, i: number, txn: TxnRequest, result: TxnResult): number {
   if (!isPlainSwap(txn)) return Role.none;
   const compare = txn.compare[0] as Compare;
   const read = txn.failure[0];
-  const { succeeded, responses } = answer;
+  const { succeeded, responses } = result;
   const response = responses[0];
   const operand = expectedMod(compare);
   if (operand > revisionMax) return Role.none;
@@ -453,7 +473,7 @@ function addSwap(columns: Columns, table: KeyTable, i: number, txn: TxnRequest, 
     const isRead = read?.kind === 'range' && response?.kind === 'range';
     if (response !== undefined && !(isRead && isPlainGet(read.range, response.range))) return Role.none;
   }
-  if (!addRevision(columns, i, answer.header)) return Role.none;
+  if (!addRevision(columns, i, result.header)) return Role.none;
   if (succeeded) {
     columns.value[i] = valueOf(txn.success[0]);
     columns.detail[i] = read === undefined ? 0 : 2;
@@ -471,16 +491,16 @@ function addSwap(columns: Columns, table: KeyTable, i: number, txn: TxnRequest, 
   return succeeded ? Role.write : Role.observe;
 }
 
-/** An operation of which only columns were kept. */
+/** Rebuilds a plain operation from its columns. */
 export function plainOperation(columns: Columns, i: number, key: ByteString): EtcdOperation {
   const header = { revision: columns.revision[i] as number };
   const role = columns.role[i];
-  const isUnanswered = role === Role.open || role === Role.none;
-  // Not by spreading, which makes every operation an object of a shape of its own: a search would be compiled anew for each.
+  const isUnknown = role === Role.open || role === Role.none;
+  // Avoid a spread: it would give each operation its own V8 shape and deoptimize the search.
   const put = (input: EtcdRequest, output: EtcdResponse): EtcdOperation =>
     Object.assign(columns.common(i), {
       input,
-      outcome: isUnanswered ? ({ status: 'unknown' } as const) : { status: 'ok' as const, output },
+      outcome: isUnknown ? ({ status: 'unknown' } as const) : { status: 'ok' as const, output },
     });
   switch (columns.plain[i]) {
     case Plain.put: {
@@ -501,7 +521,7 @@ export function plainOperation(columns: Columns, i: number, key: ByteString): Et
   }
 }
 
-function shown(columns: Columns, i: number, key: ByteString, header: Header): RangeAnswer {
+function shown(columns: Columns, i: number, key: ByteString, header: Header): RangeResult {
   const pair = columns.pair(i, key);
   return { header, kvs: pair === null ? [] : [pair], count: pair === null ? 0 : 1 };
 }

@@ -1,6 +1,7 @@
 /**
- * Errors and compactions carry no revision in their answers, so that only real time can place them: each has to fit between an operation
- * that must come before it and its own return. "Compacted" needs a compaction that can have been done by then. Leases: lease_order.ts.
+ * Checks errors and compactions. Their responses carry no usable revision, so only real time can place them:
+ * each must fit between the operations that must precede it and its own return. A "compacted" error needs a
+ * compaction that can have happened by then. Leases are checked in lease_order.ts.
  */
 import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
@@ -15,20 +16,20 @@ interface Compaction {
   after: number;
 }
 
-/** Those that were answered are a chain in the order of what they compacted. */
+/** A history's compactions. `chain` holds the completed ones, sorted by the revision that they compacted. */
 export class Compactions {
   readonly chain: Compaction[] = [];
-  /** Without an answer: they may have been done. */
+  /** Compactions without a response, which may have taken effect. */
   readonly maybe: Compaction[] = [];
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
-  /** Per place in the chain: the first to return from there on. */
+  /** For each index in `chain`, the first compaction to return from that index on. */
   private readonly firstReturn: EtcdOperation[] = [];
 
   constructor(plan: PackedHistory, slots: Slots) {
     this.plan = plan;
     this.slots = slots;
-    // Writes without an answer may have gone on behind the last revision that was seen.
+    // Open writes may have produced revisions after the last observed one.
     const reachable = slots.count + Math.max(0, plan.open.length - slots.open.length);
     for (const i of plan.unnumbered) {
       const { input, outcome } = plan.at(i);
@@ -47,7 +48,7 @@ export class Compactions {
     }
   }
 
-  /** Place in the chain of the first that compacted more than what is below a revision. */
+  /** The index in `chain` of the first compaction above a revision. */
   placeAbove(revision: number): number {
     const { chain } = this;
     let [low, high] = [0, chain.length];
@@ -63,7 +64,10 @@ export class Compactions {
     return this.chain[this.placeAbove(revision)] ?? null;
   }
 
-  /** Whether a write without an answer can have made a slot after a read of an older revision: it was not compacted yet. */
+  /**
+   * Whether open operation `i` can have produced `slot` while reading the older `revision`, which must not
+   * have been compacted yet.
+   */
   allow(i: number, slot: number, revision: number): boolean {
     const first = this.firstReturn[this.placeAbove(revision)];
     if (first === undefined) return true;
@@ -73,7 +77,7 @@ export class Compactions {
     );
   }
 
-  /** The one called last of an operation and all that must come before it by its revision. */
+  /** The last-called among an operation and those that precede it by revision. */
   latestWith(i: number): number {
     const { role, revision } = this.plan.columns;
     const hasPlace = role[i] === Role.write || role[i] === Role.observe;
@@ -81,7 +85,7 @@ export class Compactions {
     return this.later(i, this.slots.latestCall((revision[i] as number) - this.slots.initial));
   }
 
-  /** The one called last; -1 for none. */
+  /** Returns the operation called later. -1 stands for none. */
   later(a: number, b: number): number {
     if (a < 0 || b < 0) return Math.max(a, b);
     return calledLater(this.plan.at(a), this.plan.at(b)) ? a : b;
@@ -99,14 +103,14 @@ function firstToReturn(a: EtcdOperation, b: EtcdOperation | undefined): EtcdOper
   return (a.returnSequence ?? Infinity) <= (b.returnSequence ?? Infinity) ? a : b;
 }
 
-/** An operation without a revision that has no place in real time, and those that leave it none. */
+/** An operation without a revision that cannot be placed in real time, and the operations that exclude it. */
 export interface RealTimeClash {
   readonly operation: number;
   readonly others: readonly number[];
   readonly text: StructuredMessage;
 }
 
-/** Null: all have a place. */
+/** Returns the first error or compaction that cannot be placed, or null. */
 export function checkWithoutRevision(
   plan: PackedHistory,
   slots: Slots,
@@ -120,7 +124,7 @@ class RealTimeCheck {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
   private readonly compactions: Compactions;
-  /** Answered reads of older revisions, by those. */
+  /** Completed reads of older revisions, sorted by the revision read. */
   private readonly past: readonly PastRead[];
   private clash: RealTimeClash | null = null;
 
@@ -153,7 +157,10 @@ class RealTimeCheck {
     this.clash ??= { operation, others: others.filter((other) => other !== operation), text };
   }
 
-  /** Places the compactions: after the write of their revision, after the reads that were not refused, after each other. */
+  /**
+   * Places each completed compaction after the write of its revision, after successful reads of older
+   * revisions, and after the previous compaction.
+   */
   private chain(): void {
     const { slots } = this;
     const { chain } = this.compactions;
@@ -179,34 +186,37 @@ class RealTimeCheck {
         );
         return;
       }
-      this.behindItsWrite(each);
+      this.placeAfterItsWrite(each);
     }
     for (const { by, revision } of this.past) {
-      // It came before the first compaction above what it read.
+      // The read preceded the first compaction above its revision.
       const first = this.compactions.firstAbove(revision);
-      if (first !== null) this.putBehind(first, this.compactions.latestWith(by));
+      if (first !== null) this.placeAfter(first, this.compactions.latestWith(by));
     }
     for (let k = 0; k < chain.length; k++) {
       const each = chain[k] as Compaction;
       const before = chain[k - 1];
-      if (before !== undefined) this.putBehind(each, before.after);
+      if (before !== undefined) this.placeAfter(each, before.after);
       if (returnedBefore(this.operation(each.operation), this.operation(each.after))) {
         this.fail(each.operation, [each.after], msg('store/returned-earlier', 'it had returned before'));
       }
     }
   }
 
-  private putBehind(compaction: Compaction, operation: number): void {
+  private placeAfter(compaction: Compaction, operation: number): void {
     compaction.after = this.compactions.later(compaction.after, operation);
   }
 
-  private behindItsWrite(compaction: Compaction): void {
+  private placeAfterItsWrite(compaction: Compaction): void {
     const { slots } = this;
     const slot = Math.min(slots.count, Math.max(0, compaction.revision - slots.initial));
-    this.putBehind(compaction, slots.latestCall(slot));
+    this.placeAfter(compaction, slots.latestCall(slot));
   }
 
-  /** Those without an answer: behind their write, the reads that were not refused, and the smaller compactions. */
+  /**
+   * Places the compactions without a response after their write, the successful older reads and the lower
+   * compactions.
+   */
   private possible(): void {
     const { chain, maybe } = this.compactions;
     let [k, read, latest] = [0, 0, -1];
@@ -218,12 +228,15 @@ class RealTimeCheck {
           latest,
           this.compactions.latestWith((this.past[read] as PastRead).by),
         );
-      this.behindItsWrite(each);
-      if (latest >= 0) this.putBehind(each, latest);
+      this.placeAfterItsWrite(each);
+      if (latest >= 0) this.placeAfter(each, latest);
     }
   }
 
-  /** "Compacted" was answered: a compaction above the revision read, or at least at the one to compact, came before. */
+  /**
+   * Checks a "compacted" error: a compaction above the revision read, or at or above the revision to compact,
+   * must precede it.
+   */
   private compacted(i: number, input: EtcdRequest): void {
     if (isBelowZero(input)) return;
     const above = input.kind === 'compact' ? input.compact.revision - 1 : oldestRead(input);
@@ -231,7 +244,8 @@ class RealTimeCheck {
     const operation = this.operation(i);
     const first = this.compactions.firstAbove(above);
     if (first !== null && !returnedBefore(operation, this.operation(first.after))) return;
-    // Had it been done, an answered compaction of the same revision would have been refused.
+    // An open compaction cannot have happened if a completed one has the same revision, because that one
+    // would have failed.
     const possible = this.compactions.maybe.some(
       ({ revision, after }) =>
         revision > above &&
@@ -248,7 +262,7 @@ class RealTimeCheck {
     );
   }
 
-  /** "A future revision" was answered: the revision was not made yet. */
+  /** Checks a "future revision" error: the revision must not have existed yet. */
   private future(i: number, input: EtcdRequest): void {
     const revision = input.kind === 'compact' ? input.compact.revision : newestRead(input);
     if (revision === null) return;
@@ -260,7 +274,7 @@ class RealTimeCheck {
         [],
         msg('store/initial-revision', 'the store had revision {revision} from the beginning', { revision }),
       );
-    // Somebody behind the write of that revision had returned before this was called.
+    // An operation at or after that revision had returned before this one was called.
     else if (!this.slots.fits(i, slot) || this.writtenBefore(slot, i)) {
       const write = this.slots.owner[slot] as number;
       this.fail(
@@ -285,8 +299,8 @@ function revisionsRead(input: EtcdRequest): number[] {
 }
 
 /**
- * Whether it names a revision below 0. Such ones count as compacted from the beginning; only a range that stands by itself takes them for now
- * (etcd: checkRequestRange).
+ * Whether the request names a negative revision. etcd treats that as already compacted, except in a top-level
+ * range, where it means the latest (etcd: checkRequestRange).
  */
 function isBelowZero(input: EtcdRequest): boolean {
   if (input.kind === 'compact') return input.compact.revision < 0;

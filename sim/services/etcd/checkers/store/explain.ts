@@ -1,5 +1,6 @@
 /**
- * Why a history is not the store's: one sentence, and the smallest set of operations that contradict each other whatever all others were told.
+ * Explains a store violation with a one-line summary and the smallest set of operations that contradict each
+ * other.
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_history.ts';
@@ -10,36 +11,36 @@ import type { RealTimeClash } from './errors_and_compactions.ts';
 import { PackedHistory } from './packed_history.ts';
 import type { StoreSearchResult } from './search.ts';
 import { type PairClash, returnedBefore, type Slots } from './slots.ts';
-import { StoreWords } from './words.ts';
+import { StoreFormatter } from './formatter.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, indented } from '../../../../checkers/history/messages.ts';
 
-/** Why a history is not the store's: sentences for people, ids for the page. */
+/** A violation of store linearizability: messages for people, and operation ids for the viewer. */
 export interface StoreViolation extends StructuredMessage {
   readonly details: readonly StructuredMessage[];
   readonly atNs: number;
-  /** The operation that can't be placed; null if it is a revision that nobody can have made. */
+  /** The operation that cannot be placed. Null if no single operation is at fault. */
   readonly culprit: number | null;
   /** The revision in question, null if there is none. */
   readonly revision: number | null;
-  /** These contradict each other whatever the others told; the culprit comes last. */
+  /** Operations that contradict each other regardless of the other responses. The culprit comes last. */
   readonly contradiction: readonly number[];
   /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
   readonly smallest: boolean;
-  /** Not held to anything, but they could have made the revision if real time or the state allowed. */
+  /** Open operations that could have produced the revision if real time or the state had allowed it. */
   readonly possible: readonly number[];
   /** Real time within the contradiction: the first had returned before the second was called. */
   readonly edges: readonly { readonly before: number; readonly after: number }[];
 }
 
-/** What was found to be wrong: operations by their positions. */
+/** A violation before it is minimized. Operations are identified by index. */
 export interface Finding {
   readonly summary: StructuredMessage;
-  /** -1: a watcher, or nobody. */
+  /** -1 for a watcher, or if there is no culprit. */
   readonly culprit: number;
-  /** Those whose times or answers contradict the culprit's. */
+  /** Operations whose times or responses contradict the culprit's. */
   readonly others: readonly number[];
-  /** Those whose effects it contradicts. */
+  /** Writes whose effects the culprit contradicts. */
   readonly writers: readonly number[];
   readonly revision: number | null;
   readonly possible: readonly number[];
@@ -50,19 +51,19 @@ const possibleMax = 6;
 export class StoreExplainer {
   private readonly plan: PackedHistory;
   private readonly initial: number;
-  private readonly words: StoreWords;
+  private readonly formatter: StoreFormatter;
 
   constructor(plan: PackedHistory, initial: number, time: TimeText) {
     this.plan = plan;
     this.initial = initial;
-    this.words = new StoreWords(time);
+    this.formatter = new StoreFormatter(time);
   }
 
   private operation(i: number): EtcdOperation {
     return this.plan.at(i);
   }
 
-  /** The finding with the contradiction that was found in it. */
+  /** Combines a finding with its minimized contradiction. */
   violation(
     { summary, culprit, writers, revision, possible }: Finding,
     { held: found, smallest }: Contradiction,
@@ -80,11 +81,11 @@ export class StoreExplainer {
       ...summary,
       details: [
         ...(held.length > 1 ? [size] : []),
-        ...held.map((each) => indented(this.words.line(each))),
+        ...held.map((each) => indented(this.formatter.line(each))),
         ...(possible.length > 0
           ? [msg('store/candidates', 'These could have, but for the state that they or others find then:')]
           : []),
-        ...possible.slice(0, possibleMax).map((i) => indented(this.words.line(this.operation(i)))),
+        ...possible.slice(0, possibleMax).map((i) => indented(this.formatter.line(this.operation(i)))),
         ...(possible.length > possibleMax
           ? [
               msg('history/more-operations', '  and {others}', {
@@ -117,13 +118,13 @@ export class StoreExplainer {
     return { summary, culprit, others, writers: [], revision, possible };
   }
 
-  /** More revisions were seen than operations can have made. */
+  /** Reports that more revisions were observed than the operations can have produced. */
   tooFew(missing: number): Finding {
     const { lastRevision, lastSeenBy } = this.plan;
-    const who =
+    const observerName =
       lastSeenBy < 0
         ? msg('store/watcher-subject', 'A watcher')
-        : this.words.name(this.operation(lastSeenBy));
+        : this.formatter.name(this.operation(lastSeenBy));
     const made = counted(this.plan.writes + this.plan.open.length, 'operation');
     const late = this.beganLate()
       ? msg('store/must-start-empty', '. A history has to begin with an empty store')
@@ -131,9 +132,9 @@ export class StoreExplainer {
     return this.finding(
       msg(
         'store/too-many-revisions',
-        '{observer} saw revision {lastRevision}, but no more than {operations} can have changed the store since revision {initial}: {revisions} nobody can have made{hint}',
+        '{observer} saw revision {lastRevision}, but no more than {operations} can have changed the store since revision {initial}: {revisions} cannot be explained{hint}',
         {
-          observer: who,
+          observer: observerName,
           lastRevision,
           operations: made,
           initial: this.initial,
@@ -147,7 +148,10 @@ export class StoreExplainer {
     );
   }
 
-  /** Whether the store was in use before the history began: unanswered writes can't have made the lowest revision that was told. */
+  /**
+   * Whether the store was in use before the history began: open writes cannot account for the lowest reported
+   * revision.
+   */
   private beganLate(): boolean {
     const { columns, open } = this.plan;
     let lowest = Infinity;
@@ -159,16 +163,16 @@ export class StoreExplainer {
   }
 
   pair({ kind, first, second }: PairClash): Finding {
-    const { words, plan } = this;
+    const { formatter, plan } = this;
     const [a, b] = [this.operation(first), this.operation(second)];
     const [x, y] = [plan.columns.revision[first] as number, plan.columns.revision[second] as number];
     if (kind === 'same revision') {
       const summary = msg('store/duplicate-revision', '{first} and {second} both got revision {revision}', {
-        first: words.name(a),
-        second: words.name(b),
+        first: formatter.name(a),
+        second: formatter.name(b),
         revision: x,
       });
-      // The other's effect at that revision is enough, whatever it was answered.
+      // The other write's effect at that revision is enough for the contradiction, whatever its response was.
       return { ...this.finding(summary, second, [first], x), writers: [first] };
     }
     if (kind === 'initial revision') {
@@ -177,20 +181,20 @@ export class StoreExplainer {
       const summary = msg(
         'store/before-initial-revision',
         '{operation} {verb} revision {revision}, but the store began empty at revision {initial}',
-        { operation: words.name(a), verb, revision: x, initial: this.initial },
+        { operation: formatter.name(a), verb, revision: x, initial: this.initial },
       );
       return this.finding(summary, first, [], x);
     }
     const summary = msg(
       'store/revision-regressed',
-      '{operation} was answered at revision {revision} although it began at {time}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
+      '{operation} returned revision {revision} although it began at {time}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
       {
-        operation: words.name(b),
+        operation: formatter.name(b),
         revision: y,
-        time: words.time(b.callNs),
-        earlier: words.name(a),
+        time: formatter.time(b.callNs),
+        earlier: formatter.name(a),
         earlierRevision: x,
-        returnTime: words.returned(a),
+        returnTime: formatter.returned(a),
       },
     );
     return this.finding(summary, second, [first], y);
@@ -200,8 +204,8 @@ export class StoreExplainer {
     const revision = this.plan.columns.revision[i] as number;
     const summary = msg(
       'store/unexpected-success',
-      '{operation} was answered although the store was at revision {revision}',
-      { operation: this.words.name(this.operation(i)), revision },
+      '{operation} succeeded although the store was at revision {revision}',
+      { operation: this.formatter.name(this.operation(i)), revision },
     );
     return this.finding(summary, i, [], revision);
   }
@@ -209,7 +213,7 @@ export class StoreExplainer {
   outOfTime({ operation, others, text }: RealTimeClash): Finding {
     return this.finding(
       msg('store/impossible-outcome', '{operation}: but {reason}', {
-        operation: this.words.name(this.operation(operation)),
+        operation: this.formatter.name(this.operation(operation)),
         reason: text,
       }),
       operation,
@@ -219,11 +223,11 @@ export class StoreExplainer {
   }
 
   clash(slots: Slots, order: CandidateOrder | null, { clash, tried }: StoreSearchResult): Finding {
-    if (clash === null || clash.operation < 0) return this.unmade(slots, order, clash?.slot ?? 0, tried);
+    if (clash === null || clash.operation < 0) return this.unexplainedRevision(slots, order, clash?.slot ?? 0, tried);
     const culprit = this.operation(clash.operation);
     const writers = clash.key === null ? [] : this.writersOf(clash.key, slots, clash.slot, culprit);
     const summary = msg('store/state-mismatch', '{operation}: but {reason}', {
-      operation: this.words.name(culprit),
+      operation: this.formatter.name(culprit),
       reason: clash.text,
     });
     return {
@@ -232,7 +236,7 @@ export class StoreExplainer {
     };
   }
 
-  /** The last known write of the key at the slot, and the one that the answer names. */
+  /** The last known write of the key up to the slot, and the write that the culprit's response refers to. */
   private writersOf(key: ByteString, slots: Slots, slot: number, culprit: EtcdOperation): number[] {
     const found: number[] = [];
     for (let s = slot; s > 0; s--) {
@@ -250,36 +254,36 @@ export class StoreExplainer {
     return found;
   }
 
-  /** Nobody can have made a revision. */
-  private unmade(slots: Slots, order: CandidateOrder | null, slot: number, list: readonly number[]): Finding {
-    const { words, plan } = this;
+  /** Reports a revision that no operation can have produced. */
+  private unexplainedRevision(slots: Slots, order: CandidateOrder | null, slot: number, list: readonly number[]): Finding {
+    const { formatter, plan } = this;
     const revision = slot + slots.initial;
     const bucket = Array.from(
       slots.bucket.subarray(slots.bucketStart[slot] as number, slots.bucketStart[slot + 1] as number),
     );
-    const behind = bucket.find((i) => plan.columns.role[i] !== Role.revoke) ?? this.firstBehind(slots, slot);
+    const witness = bucket.find((i) => plan.columns.role[i] !== Role.revoke) ?? this.firstAfter(slots, slot);
     const tried = list.flatMap((entry) =>
       entry >= 0 ? [entry] : (order?.candidates.classes[~entry]?.members.slice(0, 1) ?? []),
     );
-    const seer = behind < 0 ? msg('store/watcher', 'a watcher') : words.name(this.operation(behind));
+    const observerName = witness < 0 ? msg('store/watcher', 'a watcher') : formatter.name(this.operation(witness));
     const why =
       tried.length === 0
-        ? msg('store/no-candidate', 'no operation without an answer fits there')
-        : msg('store/no-candidate-fits', 'none of those without an answer fits there');
+        ? msg('store/no-candidate', 'no operation without a response fits there')
+        : msg('store/no-candidate-fits', 'none of those without a response fits there');
     return this.finding(
       msg(
         'store/unexplained-revision',
-        'Nobody can have made revision {revision}, which {observer} had behind it: no answer names it, and {reason}',
-        { revision, observer: seer, reason: why },
+        'No operation can have produced revision {revision}, which {observer} had reached: no response claims it, and {reason}',
+        { revision, observer: observerName, reason: why },
       ),
-      behind,
+      witness,
       [],
       revision,
       tried,
     );
   }
 
-  private firstBehind(slots: Slots, slot: number): number {
+  private firstAfter(slots: Slots, slot: number): number {
     for (let s = slot + 1; s <= slots.count; s++) {
       if ((slots.owner[s] as number) >= 0) return slots.owner[s] as number;
       const at = slots.bucketStart[s] as number;
@@ -298,59 +302,62 @@ function changes(input: EtcdRequest, key: ByteString): boolean {
 }
 
 interface Contradiction {
-  /** Held to their answers and times: they contradict each other whatever the others told. Positions, the culprit last. */
+  /**
+   * Indexes of operations whose responses and times contradict each other regardless of the rest. The culprit
+   * comes last.
+   */
   readonly held: readonly number[];
-  /** False if the budget ran out, so that it may be possible with fewer. */
+  /** False if the budget ran out, so a smaller contradiction may exist. */
   readonly smallest: boolean;
 }
 
-/** Whether a part of a history has an order; it may also be that nobody could tell. */
-type Judge = (part: PackedHistory) => 'linearizable' | 'violation' | 'unknown';
+/** Decides whether a subset of a history is linearizable. */
+type SubHistoryChecker = (part: PackedHistory) => 'linearizable' | 'violation' | 'unknown';
 
-/** Longer histories are not taken apart: one look at them takes longer than people wait. */
+/** Longer histories are not minimized, because rechecking them would take too long. */
 const operationsMax = 200_000;
 
 /**
- * The smallest part of a history that is a violation, by removing operations while it stays one. A write that is removed leaves
- * behind what it did at its revision, or else those who saw it would become liars, but says nothing else, and may have been done at
- * any time. What was not answered stays as it is.
+ * Minimizes a violation by removing operations while it persists. A removed write keeps its effect at its
+ * revision, so that the reads of it stay valid, but loses its response and its times. Operations without a
+ * response are always kept.
  */
 export class SubHistory {
   private readonly plan: PackedHistory;
-  private readonly judge: Judge;
+  private readonly check: SubHistoryChecker;
   private readonly culprit: number;
   private readonly scope: number[] = [];
-  /** Operations that may still be looked at. */
+  /** The remaining budget, in operations rechecked. */
   private left: number;
   private decided = true;
 
-  constructor(plan: PackedHistory, judge: Judge, culprit: number) {
+  constructor(plan: PackedHistory, check: SubHistoryChecker, culprit: number) {
     this.plan = plan;
-    this.judge = judge;
+    this.check = check;
     this.culprit = culprit;
     this.left = plan.count > operationsMax ? 0 : 400_000 + 2 * plan.count;
     const last = culprit < 0 ? null : plan.at(culprit);
     for (let i = 0; i < plan.count && this.left > 0; i++) {
       const operation = plan.at(i);
-      // Those of leases that ran out come with their grants. What began behind the culprit has nothing to do with it.
+      // Skip expiries, which their grants recreate, and operations called after the culprit returned.
       if (operation.id >= 0 && (last === null || !returnedBefore(last, operation))) this.scope.push(i);
     }
   }
 
-  /** Begins with those that were found to be wrong. */
+  /** Finds a minimal contradiction, trying the suspects first. */
   find(suspects: readonly number[]): Contradiction {
     const others = suspects.filter((i, at) => i !== this.culprit && suspects.indexOf(i) === at);
     if (this.contradicts([])) return { held: this.withCulprit([]), smallest: this.decided };
     if (this.contradicts(others)) return this.shrink(others);
-    const answered = this.scope.filter((i) => i !== this.culprit && this.plan.at(i).outcome.status === 'ok');
-    // Reads go first, so that what stays speaks of writes where it can.
+    const completed = this.scope.filter((i) => i !== this.culprit && this.plan.at(i).outcome.status === 'ok');
+    // Drop reads first, so that the explanation uses writes where possible.
     const isWrite = (i: number): boolean => hasEffect(this.plan.at(i));
-    const all = [...answered.filter((i) => !isWrite(i)), ...answered.filter(isWrite)];
+    const all = [...completed.filter((i) => !isWrite(i)), ...completed.filter(isWrite)];
     if (this.contradicts(all)) return this.shrink(all);
     return { held: this.withCulprit(others), smallest: false };
   }
 
-  /** Halves first, then ever smaller pieces, then one by one. */
+  /** Removes halves first, then ever smaller chunks, then single operations. */
   private shrink(from: readonly number[]): Contradiction {
     let held = [...from];
     for (let piece = Math.max(1, held.length >> 1); held.length > 0 && this.left > 0;) {
@@ -385,13 +392,13 @@ export class SubHistory {
       else if (hasEffect(operation)) addRemoved(part, operation);
     }
     this.left -= part.count + 1;
-    const verdict = this.judge(part);
+    const verdict = this.check(part);
     this.decided &&= verdict !== 'unknown';
     return verdict === 'violation';
   }
 }
 
-/** What a removed operation leaves behind. */
+/** Adds the effect of a removed operation. */
 function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
   const timeless = { ...operation, callNs: -Infinity, returnNs: null, returnSequence: null };
   const { input, outcome } = timeless;
@@ -401,7 +408,7 @@ function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
   else part.addEffect(timeless, outcome.output);
 }
 
-/** Whether an answered operation may have mattered to others. */
+/** Whether a completed operation may have affected others. */
 function hasEffect({ input, outcome }: EtcdOperation): boolean {
   if (outcome.status !== 'ok' || outcome.output.kind === 'error') return false;
   const { kind } = input;

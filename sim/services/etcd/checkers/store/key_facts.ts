@@ -1,11 +1,11 @@
 /**
- * What observed writes say of each key: when it was left alone, and how often it must have been changed. A pair that is read tells its mod
- * revision and its version, and both rule things out:
+ * Derives facts about each key from observed writes: when it was unchanged, and how often it must have
+ * changed. A pair's mod revision and version both constrain the order:
  *
  *     read at revision  4:  x = "a", mod revision 4, version 1
  *     read at revision 12:  x = "c", mod revision 9, version 3
  *
- * So x was put once at revisions 5 to 8, at 9, and was left alone from 10 to 12.
+ * So x was put once between revisions 5 and 8, again at 9, and was unchanged from 10 to 12.
  */
 import { Plain } from './columns.ts';
 import type { MissingChange, ObservedWrite, ObservedWrites } from './observed_writes.ts';
@@ -13,25 +13,25 @@ import type { PackedHistory } from './packed_history.ts';
 import { Cursor, Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** Which keys can have been changed at open slots, and must have been. */
+/** Which keys can, and which must, have changed at open slots. */
 export class KeyFacts {
   readonly evidence: ReadonlyMap<number, readonly ObservedWrite[]>;
   readonly persisted: ReadonlyMap<number, string>;
   /**
-   * Slots at which somebody saw that a key was put, and, the second number, until which nothing changed it again. Only those with an
-   * open slot in them, or made by one.
+   * Per key, the intervals in which it was unchanged: `value` is the slot of an observed put, and `other` the
+   * last slot before any further change. Only intervals that start at or contain an open slot are kept.
    */
   readonly calm = new Lists();
   /**
-   * Segments of slots (from, to] of one key, in which versions tell how many changes nobody is known to have made, without those
-   * that somebody saw: `quota`. Those of key k are `segmentStart[k]` up to `segmentStart[k + 1]`, ascending. Only those with an
-   * open slot in them.
+   * A segment is a range of slots (from, to] between two observed versions of one key. Its `quota` is the
+   * number of changes in it that are neither claimed nor observed. Key k has the segments `segmentStart[k]`
+   * up to `segmentStart[k + 1]`, ascending. Only segments that contain an open slot are kept.
    */
   readonly segmentStart: Int32Array;
   readonly segmentFrom: Int32Array;
   readonly segmentTo: Int32Array;
   readonly quota: Int32Array;
-  /** Per key: slots (from, until] at which it was found to have been left alone last, where nobody saw the slot's own change. */
+  /** Per key: the range (from, until] in which `mayChange` last found it unchanged. */
   readonly leftFrom: Int32Array;
   readonly leftUntil: Int32Array;
   readonly missing: readonly MissingChange[];
@@ -66,13 +66,13 @@ export class KeyFacts {
     this.leftUntil = new Int32Array(keys);
   }
 
-  /** The segment of the key that the slot lies in, or -1. */
+  /** The key's segment that contains the slot, or -1. */
   segmentAt(key: number, slot: number): number {
     const at = this.segmentEndingFrom(key, slot);
     return at >= 0 && (this.segmentFrom[at] as number) < slot ? at : -1;
   }
 
-  /** The first segment of the key that ends at a slot or behind it, or -1. */
+  /** The key's first segment that ends at or after the slot, or -1. */
   segmentEndingFrom(key: number, slot: number): number {
     const { segmentTo, segmentStart } = this;
     const [start, end] = [segmentStart[key] as number, segmentStart[key + 1] as number];
@@ -83,9 +83,9 @@ export class KeyFacts {
     return at < end ? at : -1;
   }
 
-  /** Whether the key may have been changed at the slot: nobody saw an older change behind it. */
+  /** Whether the key may have changed at the slot, given the mod revisions and versions observed later. */
   mayChange(key: number, slot: number): boolean {
-    // The last one that began before the slot reaches furthest: those before it end where it begins.
+    // Intervals do not overlap, so only the last one that started before the slot can contain it.
     const at = this.calms.placeAbove(key, slot - 1) - 1;
     if (at >= (this.calm.start[key] as number)) {
       const until = this.calm.other[at] as number;
@@ -102,34 +102,34 @@ export class KeyFacts {
     return false;
   }
 
-  /** The first known write of the key behind a slot; Infinity if there is none. */
+  /** The key's first known write after a slot, or Infinity. */
   nextWrite(key: number, slot: number): number {
     return this.known.above(key, slot);
   }
 
-  /** The first slot behind this one at which the key is put or deleted by somebody known, or seen to be put. */
+  /** The first slot after this one with a known write or an observed put of the key. */
   rewritten(key: number, slot: number): number {
     return Math.min(this.known.above(key, slot), this.calms.above(key, slot));
   }
 
-  /** The first slot from this one on at which the key is seen to exist, ... */
+  /** The first slot from this one on at which the key is observed to exist. */
   presentFrom(key: number, slot: number): number {
     return this.exists.above(key, slot - 1);
   }
 
-  /** ... to be absent, ... */
+  /** The first slot from this one on at which the key is observed to be absent. */
   absentFrom(key: number, slot: number): number {
     return this.gone.above(key, slot - 1);
   }
 
-  /** ... not to have some mod revision. */
+  /** The first slot from this one on at which a mod revision compare of the key failed. */
   differsFrom(key: number, slot: number): number {
     return this.changes.above(key, slot - 1);
   }
 
   /**
-   * What is seen of the key next, from a slot on, before it is written again by somebody known, given its mod revision now.
-   * `at`: where, Infinity if nothing is.
+   * Fills `found` with the key's next observation from `slot` on, before its next known write. `mod` is its
+   * current mod revision. `found.at` is Infinity if there is no such observation.
    */
   next(key: number, slot: number, mod: number, found: NextSeen): void {
     const rewritten = this.rewritten(key, slot);
@@ -147,7 +147,9 @@ export class KeyFacts {
     found.changed = this.changedBefore(key, slot, mod, rewritten);
   }
 
-  /** The first slot from this one on, before another, at which the key had been changed since a mod revision. */
+  /**
+   * The first slot in [slot, end) at which the key was observed not to have mod revision `mod`, or Infinity.
+   */
   changedBefore(key: number, slot: number, mod: number, end: number): number {
     const { start, value: at, other: from } = this.seen.differs;
     const last = start[key + 1] as number;
@@ -158,11 +160,11 @@ export class KeyFacts {
   }
 }
 
-/** What is seen of a key next. */
+/** The next observation of a key. */
 export interface NextSeen {
   kind: 'present' | 'absent' | 'nothing';
   at: number;
-  /** Where it is seen that it was changed; Infinity if it need not be. */
+  /** The slot by which the key must have changed. Infinity if it need not change. */
   changed: number;
 }
 
@@ -174,23 +176,23 @@ interface SegmentColumns {
   readonly quota: Int32Array;
 }
 
-/** Cuts the history of each key where its version was told, and counts the changes in between that are not known. */
+/** Splits each key's history at its observed versions, and counts the unknown changes in between. */
 class Segments {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
   private readonly seen: ObservedWrites;
-  /** Per slot: how often its key had been changed by then, its own change included; of slots with one key. */
+  /** Per slot with a single key: how many times that key had changed, including this slot. */
   private readonly ordinal: Int32Array;
   private readonly moreOrdinals = new Map<number, Map<number, number>>();
-  // Per key: changes so far, and where its version was told last.
+  // Per key: the number of changes so far, and the last observed version.
   private readonly changes: Int32Array;
   private readonly at: Int32Array;
   private readonly version: Int32Array;
   private readonly create: Int32Array;
   private readonly base: Int32Array;
-  /** Of each key's segments where they begin and end, ... */
+  /** The bounds of each key's segments. */
   private readonly ends = new Lists();
-  /** ... and their quotas. */
+  /** The quotas of the same segments. */
   private readonly quotas = new Lists();
 
   constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {
@@ -208,7 +210,7 @@ class Segments {
     ];
   }
 
-  /** `calm` is told of each time in which a key was left alone, in the order of slots. */
+  /** Builds the segments. Calls `calm` for each interval in which a key was unchanged, in slot order. */
   collect(calm: (key: number, from: number, until: number) => void): SegmentColumns {
     const { slots, seen, plan, ordinal, changes } = this;
     const { seenKey, seenUntil, seenVersion, seenCreate, seenMore, moreVersions } = seen;
@@ -237,7 +239,7 @@ class Segments {
     return { start, from, to, quota: this.quotas.finish(keys).value };
   }
 
-  /** Counts the changes of a slot that may be of several keys. */
+  /** Counts the changes of a slot that may involve several keys. */
   private count(slot: number, write: number): void {
     const { seen } = this;
     if (write >= 0) {
@@ -257,7 +259,7 @@ class Segments {
     else known.set(key, ordinal);
   }
 
-  /** Changes of the key up to a slot that changed it; -1 if it is not known to have. */
+  /** How many times the key had changed up to this slot. -1 if the slot is not known to change it. */
   private ordinalAt(slot: number, key: number): number {
     const write = this.slots.owner[slot];
     if (write !== undefined && write >= 0 && this.plan.isPlain(write)) {
@@ -272,7 +274,7 @@ class Segments {
     const ordinal = this.ordinalAt(slot, key);
     if (create[key] !== created) {
       const first = this.ordinalAt(created, key);
-      // Then somebody lied, or it was created before all that is known.
+      // Either a response is wrong, or the key was created before the history began.
       if (first < 0) return;
       at[key] = created - 1;
       this.version[key] = 0;

@@ -1,8 +1,8 @@
-/** Keys and leases of a history by number, so that all that is known of them stands in columns. */
+/** Interns a history's keys and leases as numbers, so that their state can be stored in columns. */
 import { type ByteString, compareStrings } from '../../../../../core/base/bytes.ts';
 import { type LeaseId, noLease, toTheEnd } from '../history/etcd_history.ts';
 
-/** Numbers for keys, in order of first mention, and their byte order for ranges. */
+/** Numbers keys in order of first use, and sorts them in byte order for ranges. */
 export class KeyTable {
   readonly keys: ByteString[] = [];
   private readonly ids = new Map<string, number>();
@@ -12,7 +12,7 @@ export class KeyTable {
     return this.keys.length;
   }
 
-  /** The key's number, a new one if it has none. */
+  /** Returns the key's number, assigning one if needed. */
   intern(key: ByteString): number {
     let id = this.ids.get(key);
     if (id === undefined) {
@@ -38,7 +38,7 @@ export class KeyTable {
     return order;
   }
 
-  /** Place in `inOrder` of the first key that is not below `key`. */
+  /** The index in `inOrder` of the first key that is not below `key`. */
   lowerBound(key: string): number {
     const order = this.inOrder();
     let [low, high] = [0, order.length];
@@ -50,7 +50,7 @@ export class KeyTable {
     return low;
   }
 
-  /** Place behind the last key of a range. */
+  /** The index in `inOrder` after the last key of a range. */
   upperBound(rangeEnd: string): number {
     return rangeEnd === toTheEnd ? this.inOrder().length : this.lowerBound(rangeEnd);
   }
@@ -69,12 +69,15 @@ export class KeyTable {
 }
 
 /**
- * Numbers for leases, and when they were granted: one may be granted again after its end. A grant makes no revision: it comes behind the one
- * that its answer names.
+ * Numbers leases and records when they were granted. An id may be granted again after its lease ended. A
+ * grant produces no revision: it follows the revision in its response.
  */
 export class LeaseTable {
   readonly leases: LeaseId[] = [];
-  /** Per lease the revisions at which it was granted; and those from which on it may have been, at any later one. */
+  /**
+   * Per lease: the revisions at which it was granted (`grants`), and those from which it may have been
+   * (`maybe`).
+   */
   private readonly grants: number[][] = [];
   private readonly maybe: number[][] = [];
   private readonly ids = new Map<LeaseId, number>();
@@ -108,12 +111,12 @@ export class LeaseTable {
     this.maybe[lease]?.push(fromRevision);
   }
 
-  /** How often it was granted before a revision was made. */
+  /** How many times the lease was certainly granted before a revision. */
   surelyGranted(lease: number, revision: number): number {
     return countBelow(this.grants[lease] ?? [], revision);
   }
 
-  /** How often it was or may have been. */
+  /** Like `surelyGranted`, but also counts possible grants. */
   possiblyGranted(lease: number, revision: number): number {
     return this.surelyGranted(lease, revision) + countBelow(this.maybe[lease] ?? [], revision);
   }

@@ -1,16 +1,17 @@
 /**
- * What a history proves of each lease: who held it, who found it alive or gone, and when it had to be gone at the latest.
+ * Derives each lease's lifetime from a history: which operations renewed it, which found it alive or gone,
+ * and its latest possible expiry.
  *
- * Only a leader lets leases end, and a new leader gives all of them their full time again. So a late expiry is wrong only where answers
- * prove that one leader was at work all the time. Headers carry terms: of ten answers in a row of one term that needed a quorum, at least
- * one is the leader's own.
+ * Only a leader expires leases, and a new leader resets every TTL. A late expiry is therefore a violation
+ * only if responses prove that one leader was active throughout. Response headers carry the term. Among ten
+ * consecutive quorum responses of one term, at least one comes from that term's leader.
  *
- *     term 4 leads for certain     |-----------------------------------------------|
- *     last renewal of the lease       x
- *     its time to live                |=========|
- *     an election's more, by the slowest clock  |====|
- *     4 s of work for the revoke                     |=====|
- *     whoever finds it alive after that                      x   has found an immortal lease
+ *     term 4 certainly has a leader   |-----------------------------------------------|
+ *     last renewal of the lease          x
+ *     its TTL                            |=========|
+ *     one election timeout, by the slowest clock   |====|
+ *     4 s of leader activity for the revoke             |=====|
+ *     a client finds the lease alive                            x   <- violation
  */
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
@@ -24,18 +25,21 @@ import {
   type LeaseId,
 } from '../history/etcd_history.ts';
 
-/** What a history tells of one lease. */
-export interface Life {
+/** What a history shows about one lease. */
+export interface LeaseLife {
   readonly lease: LeaseId;
   readonly ttlNs: number;
-  /** The grant, then renewals that were answered with a time to live, in the order of their calls. */
+  /** The grant, then the renewals that returned a TTL, in call order. */
   readonly holds: Hold[];
-  /** Anything that may have renewed or ended it without an answer, or did end it. */
+  /**
+   * `ends` lists the revokes that did or may have ended it. `maybeRenewed` lists the renewals without a
+   * response.
+   */
   readonly ends: EtcdOperation[];
   readonly maybeRenewed: EtcdOperation[];
   /** Operations that found the lease gone. */
   readonly gone: EtcdOperation[];
-  /** Operations that found it alive: it was attached, or a key of it was read. */
+  /** Operations that found it alive, by attaching a key to it or reading one of its keys. */
   readonly alive: EtcdOperation[];
 }
 
@@ -44,14 +48,14 @@ interface Hold {
   readonly forNs: number;
 }
 
-export function livesOf(operations: readonly EtcdOperation[]): Map<LeaseId, Life> {
-  const lives = new Map<LeaseId, Life>();
+export function livesOf(operations: readonly EtcdOperation[]): Map<LeaseId, LeaseLife> {
+  const lives = new Map<LeaseId, LeaseLife>();
   const seen = new Set<LeaseId>();
   for (const operation of operations) {
     const { outcome } = operation;
     const lease = grantedLease(operation);
     if (outcome.status === 'fail' || lease === null) continue;
-    // Of one that was granted again nobody knows which life an answer speaks of.
+    // Skip a lease id that was granted twice, because responses could refer to either grant.
     if (seen.has(lease)) lives.delete(lease);
     const ttl = grantedTtl(operation);
     if (outcome.status !== 'ok' || ttl === undefined || seen.has(lease)) {
@@ -70,11 +74,11 @@ export function livesOf(operations: readonly EtcdOperation[]): Map<LeaseId, Life
       alive: [],
     });
   }
-  for (const operation of operations) sort(operation, lives);
+  for (const operation of operations) classify(operation, lives);
   return lives;
 }
 
-function sort(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, Life>): void {
+function classify(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, LeaseLife>): void {
   const { input, outcome } = operation;
   if (outcome.status === 'fail') return;
   const output = outcome.status === 'ok' ? outcome.output : null;
@@ -92,7 +96,7 @@ function sort(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, Life>): void
     else life?.ends.push(operation);
   } else if (input.kind === 'put' || input.kind === 'txn') {
     if (output?.kind === 'error') {
-      // One of those that it names is gone; which one is certain only if there is no other.
+      // One of the request's leases is gone. Which one is known only if it names a single lease.
       const [lease, ...others] = new Set(leasesIn(input));
       if (output.error === 'leaseNotFound' && lease !== undefined && others.length === 0)
         lives.get(lease)?.gone.push(operation);
@@ -115,7 +119,7 @@ function leasesIn(input: RequestOp): LeaseId[] {
   return input.kind === 'txn' ? [...input.txn.success, ...input.txn.failure].flatMap(leasesIn) : [];
 }
 
-/** Those that got a key by it: of a txn, on the branch that was taken. */
+/** The leases to which the request attached a key. For a txn, only on the branch taken. */
 function attachedBy(input: RequestOp, output: EtcdResponse | undefined): LeaseId[] {
   if (input.kind === 'put') return leasesIn(input);
   if (input.kind !== 'txn' || output?.kind !== 'txn') return [];
@@ -124,25 +128,25 @@ function attachedBy(input: RequestOp, output: EtcdResponse | undefined): LeaseId
   return taken.flatMap((each, i) => attachedBy(each, responses[i]));
 }
 
-/** More members than a cluster of etcd should have (etcd: FAQ, 7 at most), with room. */
+/** An upper bound on the cluster size. etcd's FAQ recommends at most 7 members. */
 const membersMax = 9;
-/** etcd's default. A leader that does not hear of a quorum for two of them steps down. */
+/** etcd's default election timeout. A leader steps down after two of these without contact with a quorum. */
 const electionNs = 1000 * nsPerMs;
-/** Between two answers that needed a quorum, this near to each other, the leader was at work now and then. */
+/** If two quorum responses are at most this far apart, the leader counts as active between them. */
 const stallNs = electionNs;
-/** A leader that led for so long without a renewal to prove it has applied what it found in its log. */
+/** After leading for this long, a leader is assumed to have applied its log, even if no renewal proves it. */
 const lagNs = 5 * nsPerSecond;
 
-/** The leadership of one term, from when it is certain to where it is last seen. */
-class Reign {
-  /** Answers that needed a quorum, one after the other: each was called when the one before had come. */
+/** The evidence for one term's leadership, from when it is certain until it is last observed. */
+class Leadership {
+  /** The times of a chain of quorum operations, each called after the previous one returned. */
   private readonly calls: number[] = [];
   private readonly returns: number[] = [];
-  /** The same of renewals. */
+  /** A similar chain of renewals. */
   private readonly renewalCalls: number[] = [];
   private readonly renewalReturns: number[] = [];
 
-  /** By the order of the returns. */
+  /** Must be called in order of return. */
   addQuorum(callNs: number, returnNs: number): void {
     if (callNs < (this.returns.at(-1) ?? 0)) return;
     this.calls.push(callNs);
@@ -156,29 +160,30 @@ class Reign {
   }
 
   /**
-   * A member that answers in a term may have heard of it from a candidate just before, and have had the answer from an older
-   * leader; each can do so once. So of as many answers in a row as there are members, and one more, one is the leader's own.
+   * When the term certainly has a leader. A member may report a term that it just learned from a candidate,
+   * in a response that an older leader produced. Each member can do that once, so one of the first
+   * `membersMax + 1` responses comes from this term's leader.
    */
   get certainNs(): number {
     return this.returns[membersMax] ?? Infinity;
   }
 
-  /** Up to here no other term's leader committed anything. */
+  /** Until this time, no leader of a later term committed anything. */
   get lastNs(): number {
     return this.calls.at(-1) ?? -Infinity;
   }
 
   /**
-   * When the leader's own clock over leases surely ran and knew of all that was answered before `afterNs`: it renewed one, which
-   * waits until it has applied what it committed; or it had the time to. An older leader could have renewed until it
-   * stepped down, which takes it at most `stepDownNs`.
+   * When the leader's lease timers were certainly running and covered everything completed before `afterNs`.
+   * A renewal proves that, because it waits until the leader has applied its committed entries. Otherwise
+   * `lagNs` must pass. An older leader can still renew until it steps down, which takes at most `stepDownNs`.
    */
   clockRunsNs(afterNs: number, stepDownNs: number): number {
     const fromNs = Math.max(afterNs, this.certainNs + stepDownNs);
     return Math.min(this.renewalReturns[firstFrom(this.renewalCalls, fromNs)] ?? Infinity, fromNs + lagNs);
   }
 
-  /** How much of the time between the two the leader was surely at work. */
+  /** How long the leader was certainly active between the two times. */
   workedNs(fromNs: number, toNs: number): number {
     const { calls, returns } = this;
     let worked = 0;
@@ -201,87 +206,97 @@ function firstFrom(sorted: readonly number[], from: number): number {
   return low;
 }
 
-/** By term. Empty where answers do not tell it. */
-function reignsOf(operations: readonly EtcdOperation[]): ReadonlyMap<number, Reign> {
-  const reigns = new Map<number, Reign>();
-  const answered = operations.flatMap((operation) => {
+/** The leaderships, by term. Empty if the responses carry no terms. */
+function reignsOf(operations: readonly EtcdOperation[]): ReadonlyMap<number, Leadership> {
+  const reigns = new Map<number, Leadership>();
+  const completed = operations.flatMap((operation) => {
     const { outcome, returnNs, callNs, input } = operation;
     if (outcome.status !== 'ok' || returnNs === null) return [];
     const term = headerOf(outcome.output)?.raft_term ?? 0;
     return term > 0 && !isLocalRead(input) ? [{ term, callNs, returnNs, input }] : [];
   });
-  answered.sort((a, b) => a.returnNs - b.returnNs || a.callNs - b.callNs);
-  for (const { term, callNs, returnNs, input } of answered) {
-    const reign = reigns.get(term) ?? new Reign();
+  completed.sort((a, b) => a.returnNs - b.returnNs || a.callNs - b.callNs);
+  for (const { term, callNs, returnNs, input } of completed) {
+    const reign = reigns.get(term) ?? new Leadership();
     reigns.set(term, reign);
-    // What it does not ask a quorum for proves nothing but that it is there.
+    // A renewal needs no quorum, so it does not prove that the leader can commit.
     if (input.kind === 'lease_keep_alive') reign.addRenewal(callNs, returnNs);
     else reign.addQuorum(callNs, returnNs);
   }
   return reigns;
 }
 
-/** Revokes of etcd: a look every 500 ms, once more after 3 s if one is lost, and time to commit. */
+/**
+ * How long etcd may take to revoke an expired lease: a scan every 500 ms, a retry after 3 s, and time to
+ * commit.
+ */
 const revokeNs = 500 * nsPerMs + 3 * nsPerSecond + 500 * nsPerMs;
-/** Revokes under way at one time (etcd: expired leases' channel of 16), and what a leader that lags may take for them. */
+/**
+ * The number of concurrent revokes (etcd's channel of 16 expired leases), and the time allowed for each
+ * batch.
+ */
 const revokesAtOnce = 16;
 const revokesNs = 500 * nsPerMs;
-/** With more leases than a leader revokes in a second, a new one lets three quarters of that end in each (etcd). */
+/**
+ * If there are more leases than it can revoke per second, a new etcd leader spreads their expiries at three
+ * quarters of that rate.
+ */
 const revokesPerSecond = 1000;
 const spreadPerSecond = 750;
-/** The shortest time to live, whatever was asked for (etcd: one and a half election timeouts). */
+/** etcd's minimum TTL: one and a half election timeouts. */
 const shortestNs = (3 * electionNs) / 2;
 const million = 1_000_000;
-/** A clock that may stand still tells nothing. */
+/** With a slower clock than this, no deadline is checked. */
 const slowestPpm = million / 2;
 
 interface FoundAlive {
   readonly operation: EtcdOperation;
-  /** What held the lease last. */
+  /** The lease's last grant or renewal. */
   readonly held: EtcdOperation;
   readonly dueNs: number;
   readonly term: number;
-  /** How long after that time its leader was surely at work. */
+  /** How long the leader was certainly active after `dueNs`. */
   readonly workedNs: number;
 }
 
 /**
- * When a lease had to be gone. Only a leader lets leases end, and each new one gives all of them their full time and an election's more.
- * So what counts is a leader whose clock over leases surely ran, and of whom answers prove that it led and could commit from then on:
- * the time to live goes by its clock, and the revoke takes only of the time in which it was at work.
+ * Computes lease expiry deadlines. Only a leader expires leases, and a new leader extends each by its full
+ * TTL plus an election timeout. A deadline therefore needs a leader whose lease timers certainly ran and that
+ * could commit from then on. The TTL runs on its clock, and only time in which it was provably active counts
+ * towards the revoke.
  */
-export class Limits {
-  /** Leases that could be judged: a leader was at work long enough after their time. */
-  judged = 0;
-  private readonly reigns: ReadonlyMap<number, Reign>;
+export class LeaseDeadlines {
+  /** The number of leases with a provable deadline: a leader was active for long enough after their TTL. */
+  boundedCount = 0;
+  private readonly reigns: ReadonlyMap<number, Leadership>;
   private readonly leases: number;
   private readonly options: { readonly clockErrorNs: number; readonly slowPpm: number };
 
-  constructor(operations: readonly EtcdOperation[], leases: number, options: Limits['options']) {
+  constructor(operations: readonly EtcdOperation[], leases: number, options: LeaseDeadlines['options']) {
     this.reigns = leases === 0 || options.slowPpm > slowestPpm ? new Map() : reignsOf(operations);
     this.leases = leases;
     this.options = options;
   }
 
-  /** The first that found the lease alive when it had to be gone; null: none. */
-  foundAlive(life: Life): FoundAlive | null {
-    let isJudged = false;
+  /** Returns the first operation that found the lease alive after its deadline, or null. */
+  foundAlive(life: LeaseLife): FoundAlive | null {
+    let isBounded = false;
     for (const [term, reign] of this.reigns) {
-      // Whatever the lease was given before, the leader starts its time anew; what it was given later is looked at below.
+      // A new leader restarts the TTL, so earlier renewals do not matter. `under` handles the later ones.
       const [grant] = life.holds;
       const runsNs = reign.clockRunsNs(grant?.operation.returnNs ?? Infinity, this.longestNs(2 * electionNs));
       if (runsNs === Infinity) continue;
       const found = this.under(life, term, reign, runsNs);
       if (found !== null) return found;
-      isJudged ||= this.workedNs(reign, this.dueNs(life, runsNs), reign.lastNs) > this.graceNs;
+      isBounded ||= this.workedNs(reign, this.dueNs(life, runsNs), reign.lastNs) > this.graceNs;
     }
-    if (isJudged) this.judged++;
+    if (isBounded) this.boundedCount++;
     return null;
   }
 
-  private under(life: Life, term: number, reign: Reign, runsNs: number): FoundAlive | null {
+  private under(life: LeaseLife, term: number, reign: Leadership, runsNs: number): FoundAlive | null {
     const holds = byCall(life.holds.map(({ operation }) => operation));
-    // A renewal without an answer may come at any time after its call.
+    // A renewal without a response may take effect at any time after its call.
     const sureUntilNs = life.maybeRenewed.reduce((least, { callNs }) => Math.min(least, callNs), Infinity);
     let heldNs = runsNs;
     let held = holds[0] as EtcdOperation;
@@ -294,7 +309,7 @@ export class Limits {
         heldNs = Math.max(heldNs, held.returnNs ?? Infinity);
       }
       const dueNs = this.dueNs(life, heldNs);
-      // Another renewal at the same time may be what it saw.
+      // Skip it if another renewal was called at the same time, which may be what kept the lease alive.
       const other = holds[next] === operation ? holds[next + 1] : holds[next];
       if (dueNs >= callNs || other?.callNs === callNs) continue;
       const workedNs = this.workedNs(reign, dueNs, callNs);
@@ -303,7 +318,7 @@ export class Limits {
     return null;
   }
 
-  private dueNs({ ttlNs }: Life, heldNs: number): number {
+  private dueNs({ ttlNs }: LeaseLife, heldNs: number): number {
     const { clockErrorNs } = this.options;
     const spreadNs =
       this.leases < revokesPerSecond ? 0 : Math.ceil(this.leases / spreadPerSecond) * nsPerSecond;
@@ -311,7 +326,7 @@ export class Limits {
     return heldNs + this.longestNs(lastsNs) + clockErrorNs;
   }
 
-  private workedNs(reign: Reign, fromNs: number, toNs: number): number {
+  private workedNs(reign: Leadership, fromNs: number, toNs: number): number {
     return fromNs < toNs ? reign.workedNs(fromNs, toNs) : 0;
   }
 
@@ -319,7 +334,7 @@ export class Limits {
     return this.longestNs(revokeNs) + Math.ceil(this.leases / revokesAtOnce) * revokesNs;
   }
 
-  /** By the slowest clock. */
+  /** How long `ns` takes in real time on the slowest clock. */
   private longestNs(ns: number): number {
     return Math.ceil((ns / (million - this.options.slowPpm)) * million);
   }

@@ -1,17 +1,18 @@
 /**
- * The lives of each lease: granted, used, ended, perhaps granted again. `checkLeases` looks for an order of all that was said of one lease.
+ * Checks the lifecycle of each lease: granted, used, ended, and possibly granted again. `checkLeases`
+ * searches for a valid order of the operations on each lease.
  *
- * Grants make no revision, and neither do renewals, refusals or the end of a lease without keys. What an answer says of a revision, and real
- * time, bound where each can stand among the revisions:
+ * Grants, renewals, errors and the end of a lease without keys produce no revision. The revision in a
+ * response and real time bound where each can go:
  *
- *     revision 2 made | grant(7), answered at 2 | revoke(7), at 2 | grant(7), at 2 | revision 3 made: put with lease 7
+ *     revision 2 | grant(7) at 2 | revoke(7) at 2 | grant(7) at 2 | revision 3: put with lease 7
  *
- * The replay has told by then who made which revision.
+ * This runs after the replay has assigned an operation to every revision.
  */
 import { type EtcdOperation, grantedLease, type LeaseId, noLease } from '../history/etcd_history.ts';
 import type { Operation } from '../../../../checkers/history/operation.ts';
 import { impossible, isOpen, type Model } from '../../../../checkers/linearizability/model.ts';
-import { judgeByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
 import { Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
@@ -19,14 +20,17 @@ import type { Guess } from './search.ts';
 import type { Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
-/** `grantOverKeys`: answered at a revision that put a key on the lease. No end lies between the two, for it would have made the next. */
+/**
+ * `grantOverKeys` is a grant at a revision that attached a key to the same lease. It is always a violation,
+ * because ending the lease in between would have produced another revision.
+ */
 type LeaseInput = 'grant' | 'grantOverKeys' | 'end' | 'use';
 type LeaseOutput = 'done' | 'refused';
-/** An operation by its position, and what it says of the lease. */
-type Said = readonly [number, LeaseInput, LeaseOutput | undefined];
+/** An operation's index, and its meaning for the lease. */
+type LeaseEvent = readonly [number, LeaseInput, LeaseOutput | undefined];
 type LeaseOperation = Operation<LeaseInput, LeaseOutput>;
 
-/** The state: whether the lease is there. */
+/** The state is whether the lease exists. */
 const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
   initial: false,
   key: Number,
@@ -38,47 +42,56 @@ const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
   },
 };
 
-const judgeLease = judgeByModel(leaseModel);
+const searchLease = searchByModel(leaseModel);
 const [stepsMax, stepsEach] = [100_000, 20];
 
 export interface LeaseClash extends RealTimeClash {
-  /** Revisions that the search gave to operations without an answer, the last first: with another maker for one there may be no clash. */
+  /**
+   * The slots that the search assigned to open operations, latest first. A different assignment may avoid the
+   * conflict.
+   */
   readonly guesses: readonly Guess[];
 }
 
-/** `makers`: per slot the operation that made it. `unknown`: the budget was not enough for some lease. */
+/**
+ * `makers` gives the operation that produced each slot. Returns `unknown` if the budget ran out for some
+ * lease.
+ */
 export function checkLeases(
   plan: PackedHistory,
   slots: Slots,
   makers: Int32Array,
 ): LeaseClash | 'unknown' | null {
   const slotOf = new Map<number, number>();
-  const byLease = new Map<LeaseId, Said[]>();
+  const byLease = new Map<LeaseId, LeaseEvent[]>();
   makers.forEach((i, slot) => {
-    if (i >= 0 && !plan.isPlain(i)) slotOf.set(answeredEnd(plan, slots, i, slot) ?? i, slot);
+    if (i >= 0 && !plan.isPlain(i)) slotOf.set(completedEnd(plan, slots, i, slot) ?? i, slot);
   });
   leaveEarliestEnds(plan, slots, slotOf);
   for (const [i, operation] of plan.keptOperations()) {
-    const said = saidOfLease(operation, slotOf.has(i) && !plan.effects.has(i), plan.lives);
-    if (said === null) continue;
-    const others = byLease.get(said[0]);
-    if (others === undefined) byLease.set(said[0], [[i, said[1], said[2]]]);
-    else others.push([i, said[1], said[2]]);
+    const events = leaseEventOf(operation, slotOf.has(i) && !plan.effects.has(i), plan.lives);
+    if (events === null) continue;
+    const others = byLease.get(events[0]);
+    if (others === undefined) byLease.set(events[0], [[i, events[1], events[2]]]);
+    else others.push([i, events[1], events[2]]);
   }
-  for (const [lease, i] of lastSights(plan)) byLease.get(lease)?.push([i, 'use', 'done']);
+  for (const [lease, i] of lastKeyReads(plan)) byLease.get(lease)?.push([i, 'use', 'done']);
   const places = new Places(plan, slots, slotOf);
   let isKnown = true;
-  for (const [lease, said] of byLease) {
-    if (said.every(([, input, output]) => input === 'use' && output === 'done')) continue;
-    const verdicts = places.views(said).map(verdictOf);
-    if (verdicts.includes('violation')) return guessedClash(lease, said, places, makers);
+  for (const [lease, events] of byLease) {
+    if (events.every(([, input, output]) => input === 'use' && output === 'done')) continue;
+    const verdicts = places.views(events).map(verdictOf);
+    if (verdicts.includes('violation')) return guessedClash(lease, events, places, makers);
     isKnown &&= !verdicts.includes('unknown');
   }
   return isKnown ? null : 'unknown';
 }
 
-/** Of each lease the last read that showed a key of it: it was there, for its end takes the keys along. */
-function lastSights(plan: PackedHistory): Map<LeaseId, number> {
+/**
+ * For each lease, the last read that returned one of its keys. The lease existed then, because ending it
+ * deletes its keys.
+ */
+function lastKeyReads(plan: PackedHistory): Map<LeaseId, number> {
   const { role, revision, callNs } = plan.columns;
   const isLater = (a: number, b: number): boolean =>
     ((revision[a] as number) - (revision[b] as number) || (callNs[a] as number) - (callNs[b] as number)) >= 0;
@@ -92,18 +105,18 @@ function lastSights(plan: PackedHistory): Map<LeaseId, number> {
   return last;
 }
 
-/** The clash, with no more of the unanswered puts than it needs. */
-function guessedClash(lease: LeaseId, said: readonly Said[], places: Places, makers: Int32Array): LeaseClash {
-  const uses = said.filter((each) => places.isGuessedUse(each));
-  const sure = places.inTime(said.filter((each) => !places.isGuessedUse(each)));
-  // Real time rests on no guess.
+/** Builds the conflict, with as few open puts as possible. */
+function guessedClash(lease: LeaseId, events: readonly LeaseEvent[], places: Places, makers: Int32Array): LeaseClash {
+  const uses = events.filter((each) => places.isGuessedUse(each));
+  const sure = places.inTime(events.filter((each) => !places.isGuessedUse(each)));
+  // A real-time conflict does not depend on any guess.
   if (isWrong(sure)) return { ...clashOf(lease, sure), guesses: [] };
-  let needed = said;
+  let needed = events;
   for (const left of [uses, ...uses.slice(0, othersMax).map((each) => [each])]) {
     const rest = needed.filter((each) => !left.includes(each));
     if (rest.length < needed.length && places.views(rest).some(isWrong)) needed = rest;
   }
-  const isGuessed = (each: Said): boolean =>
+  const isGuessed = (each: LeaseEvent): boolean =>
     places.isGuessedUse(each) || (each[1] === 'end' && each[2] === undefined);
   const guessed = new Set(needed.filter(isGuessed).map(([i]) => i));
   const guesses = [...makers].flatMap((operation, slot) =>
@@ -113,8 +126,11 @@ function guessedClash(lease: LeaseId, said: readonly Said[], places: Places, mak
   return { ...clashOf(lease, wrong), guesses: guesses.reverse() };
 }
 
-/** Where a revoke without an answer is said to have made a revision, one that was answered there may as well have. */
-function answeredEnd(plan: PackedHistory, slots: Slots, maker: number, slot: number): number | null {
+/**
+ * If an open revoke was assigned a revision, returns a completed revoke of the same lease at that revision,
+ * which fits equally well.
+ */
+function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: number): number | null {
   const { input, outcome } = plan.at(maker);
   if (input.kind !== 'lease_revoke' || outcome.status === 'ok') return null;
   for (let at = slots.bucketStart[slot] as number; at < (slots.bucketStart[slot + 1] as number); at++) {
@@ -127,8 +143,9 @@ function answeredEnd(plan: PackedHistory, slots: Slots, maker: number, slot: num
 }
 
 /**
- * Which of a lease's unanswered ends, such as those of two lives that ran out, made a revision is a guess of the search. Each revision is given to
- * the last called that fits it, so that the earliest are left for ends that made none.
+ * Reassigns revisions among a lease's open ends (revokes and expiries), because the search picks one
+ * arbitrarily. Each revision goes to the last-called end that fits, which leaves the earliest for ends that
+ * produced no revision.
  */
 function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number, number>): void {
   const ends = new Map<LeaseId, number[]>();
@@ -137,28 +154,31 @@ function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number
     const { ID } = input.lease_revoke;
     ends.set(ID, [...(ends.get(ID) ?? []), i]);
   }
-  for (const unanswered of ends.values()) {
-    const made = unanswered.flatMap((i) => slotOf.get(i) ?? []).sort((a, b) => b - a);
-    if (made.length === unanswered.length || made.length === 0) continue;
-    for (const i of unanswered) slotOf.delete(i);
-    unanswered.sort((a, b) => (plan.columns.callNs[b] as number) - (plan.columns.callNs[a] as number));
+  for (const openEnds of ends.values()) {
+    const made = openEnds.flatMap((i) => slotOf.get(i) ?? []).sort((a, b) => b - a);
+    if (made.length === openEnds.length || made.length === 0) continue;
+    for (const i of openEnds) slotOf.delete(i);
+    openEnds.sort((a, b) => (plan.columns.callNs[b] as number) - (plan.columns.callNs[a] as number));
     for (const slot of made) {
-      const last = unanswered.find((i) => !slotOf.has(i) && slots.fits(i, slot));
+      const last = openEnds.find((i) => !slotOf.has(i) && slots.fits(i, slot));
       if (last !== undefined) slotOf.set(last, slot);
     }
   }
 }
 
 function verdictOf(operations: readonly LeaseOperation[]): 'linearizable' | 'violation' | 'unknown' {
-  return judgeLease(operations, { stepsMax: stepsMax + stepsEach * operations.length }).verdict;
+  return searchLease(operations, { stepsMax: stepsMax + stepsEach * operations.length }).verdict;
 }
 
 function isWrong(operations: readonly LeaseOperation[]): boolean {
   return verdictOf(operations) === 'violation';
 }
 
-/** What a request says of the one lease that it names; null if nothing. `isMaker`: the replay has given it a revision. */
-function saidOfLease(
+/**
+ * Interprets an operation on a single lease. Returns null if it reveals nothing. `isMaker` is true if the
+ * replay assigned it a revision.
+ */
+function leaseEventOf(
   operation: EtcdOperation,
   isMaker: boolean,
   lives: PackedHistory['lives'],
@@ -183,14 +203,14 @@ function saidOfLease(
       outcome.output.lease_keep_alive.TTL > 0;
     const { ID } = input.lease_keep_alive;
     if (isRenewed) return [ID, 'use', 'done'];
-    // A leader answers it by itself, and may not know of a later grant.
+    // The leader serves renewals locally, and may not know of a later grant yet.
     return lives.has(ID) ? [ID, 'use', 'refused'] : null;
   }
   const [lease, other] = input.kind === 'put' ? [input.put.lease] : isRefused ? leasesOf(input) : [];
   return lease === undefined || lease === noLease || other !== undefined ? null : [lease, 'use', output];
 }
 
-/** All that a request attaches keys to, in whatever branch. */
+/** The leases to which a request attaches keys, in either branch. */
 function leasesOf(input: EtcdOperation['input']): LeaseId[] {
   if (input.kind === 'put') return input.put.lease ? [input.put.lease] : [];
   return input.kind === 'txn' ? [...input.txn.success, ...input.txn.failure].flatMap(leasesOf) : [];
@@ -207,35 +227,40 @@ class Places {
     this.slotOf = slotOf;
   }
 
-  /** A put without an answer: that it found its lease is as sure as that it made its revision. */
-  isGuessedUse([i, input]: Said): boolean {
+  /**
+   * Whether this is an open put. That its lease existed is only as certain as the guess that it produced its
+   * revision.
+   */
+  isGuessedUse([i, input]: LeaseEvent): boolean {
     return input === 'use' && this.plan.at(i).outcome.status !== 'ok';
   }
 
-  /** Each bounds what the other leaves open. */
-  views(said: readonly Said[]): LeaseOperation[][] {
-    return [this.amongRevisions(said), this.inTime(said)];
+  /** The operations timed by revision and by real time. Each view has constraints that the other lacks. */
+  views(events: readonly LeaseEvent[]): LeaseOperation[][] {
+    return [this.amongRevisions(events), this.inTime(events)];
   }
 
-  inTime(said: readonly Said[]): LeaseOperation[] {
+  inTime(events: readonly LeaseEvent[]): LeaseOperation[] {
     const { callNs, callSequence, returnNs, returnSequence } = this.plan.columns;
-    return said.map(([i, input, output], at) => ({
+    return events.map(([i, input, output], at) => ({
       id: i,
       process: at,
       input,
       callNs: callNs[i] as number,
       callSequence: callSequence[i] as number,
-      // When a client gave up bounds nothing.
+      // The time at which a client gave up is not a bound.
       returnNs: this.plan.at(i).outcome.status === 'ok' ? (returnNs[i] as number) : Number.MAX_VALUE,
       returnSequence: returnSequence[i] as number,
       outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output },
     }));
   }
 
-  /** With times that stand for places among the revisions, and, between two revisions, for their own times. */
-  amongRevisions(said: readonly Said[]): LeaseOperation[] {
+  /**
+   * Assigns times that encode positions among the revisions. Between two revisions, real time breaks ties.
+   */
+  amongRevisions(events: readonly LeaseEvent[]): LeaseOperation[] {
     const { callNs, callSequence, returnNs, returnSequence, role, revision } = this.plan.columns;
-    const times = said.flatMap(([i], at) => [
+    const times = events.flatMap(([i], at) => [
       { at, isEnd: 0, ns: callNs[i] as number, sequence: callSequence[i] as number },
       { at, isEnd: 1, ns: returnNs[i] as number, sequence: returnSequence[i] as number },
     ]);
@@ -244,12 +269,12 @@ class Places {
     times.forEach(({ at, isEnd }, rank) => (ranks[2 * at + isEnd] = rank + 1));
     const width = times.length + 1;
     const withKeys = new Set(
-      said.flatMap(([i, input]) => (input === 'use' ? (this.slotOf.get(i) ?? []) : [])),
+      events.flatMap(([i, input]) => (input === 'use' ? (this.slotOf.get(i) ?? []) : [])),
     );
-    return said.map(([i, input, told], at): LeaseOperation => {
+    return events.map(([i, input, reported], at): LeaseOperation => {
       const made = this.slotOf.get(i);
-      // What made a revision has happened.
-      const output = made === undefined ? told : 'done';
+      // An operation that produced a revision took effect.
+      const output = made === undefined ? reported : 'done';
       const own =
         role[i] === Role.grant || role[i] === Role.revoke || role[i] === Role.observe
           ? (revision[i] as number) - this.slots.initial
@@ -272,7 +297,7 @@ class Places {
   }
 }
 
-/** The first to return that can't be placed, with those that leave it no place. */
+/** Finds the first operation to return that cannot be placed, and the operations that exclude it. */
 function clashOf(lease: LeaseId, operations: readonly LeaseOperation[]): RealTimeClash {
   const open = operations.filter(isOpen);
   const closed = operations.filter((each) => !isOpen(each));
@@ -282,7 +307,7 @@ function clashOf(lease: LeaseId, operations: readonly LeaseOperation[]): RealTim
   let others = closed.slice(0, count);
   for (const each of others.length > othersMax ? [] : others) {
     const rest = others.filter((other) => other !== each);
-    // A grant that is left out would make liars of those who used it.
+    // Keep grants: dropping one would invalidate the operations that used the lease.
     if (each.input !== 'grant' && isWrong([...open, ...rest, culprit])) others = rest;
   }
   return { operation: culprit.id, others: others.map(({ id }) => id), text: textOf(lease, culprit) };
@@ -300,7 +325,7 @@ function textOf(lease: LeaseId, { input, outcome }: LeaseOperation): StructuredM
     );
   return msg(
     'lease/not-found',
-    'lease {lease} was not there: nobody had granted it until then, or its life was over',
+    'lease {lease} did not exist: it had not been granted yet, or had already ended',
     { lease: String(lease) },
   );
 }

@@ -1,12 +1,12 @@
 /**
- * What reads, watchers and disks tell of revisions that no answer names: which key was changed there, and to what. And what is missing: a key
- * that was absent and is there later was put in between, though nobody says by whom.
+ * Collects what reads, watch events and WALs reveal about open slots: which key changed there, and to what.
+ * Also infers missing changes: a key that was absent and later exists must have been put in between.
  */
 import type { DeleteRangeRequest, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
-import { requestText } from '../history/call_words.ts';
+import { requestText } from '../history/call_format.ts';
 import {
-  type DeleteRangeAnswer,
+  type DeleteRangeResult,
   type EtcdHistory,
   type EtcdRequest,
   type EtcdResponse,
@@ -16,53 +16,53 @@ import {
   isOneKey,
   keepsSomething,
   type Pair,
-  type RangeAnswer,
+  type RangeResult,
 } from '../history/etcd_history.ts';
 import { Plain, Role } from './columns.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
 import { Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** What somebody saw of the change that made an open slot. */
+/** An observation of the change that produced an open slot. */
 export interface ObservedWrite {
   readonly key: number;
   /** Null: the key was deleted. Undefined: it was put, but the value was not seen. */
   readonly value: ByteString | null | undefined;
-  /** The operation that saw it; -1 for a watcher. */
+  /** The operation that observed it. -1 for a watcher. */
   readonly seenBy: number;
 }
 
 /**
- * What answers, watchers and disks tell about slots and keys, collected only when there are open slots to fill. Lists per key
- * leave out what no open slot lies before.
+ * Observations about slots and keys, collected only if there are open slots. The per-key lists omit entries
+ * with no open slot since the previous entry.
  */
 export class ObservedWrites {
   /** Per open slot. */
   readonly evidence = new Map<number, ObservedWrite[]>();
-  /** Per open slot: the request that the members' disks hold for it, as text. */
+  /** Per open slot: the formatted request that the members' WALs hold for it. */
   readonly persisted = new Map<number, string>();
-  /** Slots whose known writes changed a key. */
+  /** Per key: the slots at which a known write changed it. */
   readonly writes = new Lists();
-  /** Slots at which it was seen absent. */
+  /** Per key: the slots at which it was observed absent. */
   readonly absent = new Lists();
-  /** Slots at which it existed, of which nothing else was seen. */
+  /** Per key: the slots at which only its existence was observed. */
   readonly present = new Lists();
-  /** Slots at which somebody saw that its mod revision was not the second number. */
+  /** Per key: the slots at which its mod revision was observed to differ from `other`. */
   readonly differs = new Lists();
-  /** Per slot: the key that somebody saw put there, -1 for none, ... */
+  /** Per slot: the key observed to be put there, or -1. */
   readonly seenKey: Int32Array;
-  /** ... until which slot nothing changed it again, ... */
+  /** Per slot: the last slot through which that key is known to be unchanged. */
   readonly seenUntil: Int32Array;
-  /** ... and the create revision and version that were told of it, 0 for none. */
+  /** Per slot: that key's reported create revision and version, or 0. */
   readonly seenCreate: Int32Array;
   readonly seenVersion: Int32Array;
-  /** The same of further keys put there. */
+  /** The same data for further keys put at the same slot. */
   readonly seenMore = new Map<number, Map<number, number>>();
   readonly moreVersions = new Map<number, Map<number, readonly [number, number]>>();
-  /** Keys that a known write changed, where it is not plain. */
+  /** Per slot: the keys that a known non-plain write changed. */
   readonly changedKeys = new Map<number, number[]>();
   readonly missing: MissingChanges;
-  // Per key: the last slot of its lists, -1 for none.
+  // Per key: the last slot added to each list, or -1.
   private readonly lastWrite: Int32Array;
   private readonly lastAbsent: Int32Array;
   private readonly lastPresent: Int32Array;
@@ -87,7 +87,7 @@ export class ObservedWrites {
     this.missing = new MissingChanges(slots, plan.table.size);
     this.collect();
     for (const { by, revision, request, response } of past)
-      this.answeredRange(by, request, response, revision - slots.initial, -1, -1);
+      this.visitRange(by, request, response, revision - slots.initial, -1, -1);
     for (const { responses } of watches) {
       for (const { response } of responses) {
         for (const { type, kv } of response.events ?? []) {
@@ -105,20 +105,20 @@ export class ObservedWrites {
     }
     this.deduce();
     for (const lists of [this.writes, this.absent, this.present, this.differs]) lists.finish(keys);
-    // Reads of the past come out of order, and what was created tells of the slot before that.
+    // Reads of old revisions arrive out of order, and a create revision adds an entry for an earlier slot.
     for (const lists of [this.writes, this.absent, this.present]) lists.putInOrder();
     this.missing.finish(plan, this.writes, this.absent);
   }
 
-  /** A value that only one open operation can have written, and only if it found a mod revision, tells that it found it. */
+  /** If only one open swap can have written an observed value, its expected mod revision must have held. */
   private deduce(): void {
     const { plan, slots } = this;
     if (this.evidence.size === 0) return;
     const { plain, key: keyOf, value: valueOf, operand } = plan.columns;
     if (!plan.open.some((i) => plain[i] === Plain.swap)) return;
-    /** Per key: values of swaps, and the one who can have written it; -1 if more than one. */
+    /** Per key: each value that a swap writes, with its only possible writer (-1 if there are several). */
     const writers = plan.table.keys.map(() => new Map<ByteString, number>());
-    /** A value that was kept was not written there. */
+    /** Keys put with ignore_value. Their observed value does not identify the writer. */
     const kept = new Set<number>();
     const note = (i: number, key: number, value: ByteString): void => {
       const ofKey = writers[key] as Map<ByteString, number>;
@@ -163,7 +163,8 @@ export class ObservedWrites {
       for (let b = bucketStart[s] as number; b < end; b++) {
         const i = bucket[b] as number;
         const slot = (mod[i] as number) - initial;
-        // Most reads tell what others told before. What one tells of an open slot may be another value.
+        // Most reads repeat a known observation. A read of an open slot is always processed, because its
+        // value may differ.
         const isKnown =
           plain[i] === Plain.get &&
           slot > 0 &&
@@ -184,7 +185,7 @@ export class ObservedWrites {
     const { input, outcome } = plan.at(i);
     if (outcome.status !== 'ok') return;
     const known = plan.columns.key[i] as number;
-    this.answer(i, input, outcome.output, isWrite ? at - 1 : at, known, isWrite ? at : -1);
+    this.visitResponse(i, input, outcome.output, isWrite ? at - 1 : at, known, isWrite ? at : -1);
   }
 
   private plain(i: number, at: number): void {
@@ -227,15 +228,18 @@ export class ObservedWrites {
     this.saw(i, key, columns.value[i], slot, columns.create[i] as number, columns.version[i] as number, at);
   }
 
-  /** A compare found the mod revision of a slot; the complement of the initial revision stands for absent. */
+  /**
+   * Records that a compare found the mod revision of `slot`. The negated initial revision stands for an
+   * absent key.
+   */
   private expected(i: number, key: number, slot: number, at: number): void {
     if (slot === -this.slots.initial) return this.sawAbsent(key, at);
     this.calmTo(key, slot, at);
     if (this.slots.owner[slot] === -1) this.add(slot, { key, value: undefined, seenBy: i });
   }
 
-  /** `at`: the slot whose state it saw. `made`: the slot that it made itself, -1 for none. */
-  private answer(
+  /** `at` is the slot whose state the operation saw. `made` is the slot that it produced, or -1. */
+  private visitResponse(
     i: number,
     input: EtcdRequest,
     output: EtcdResponse,
@@ -245,7 +249,7 @@ export class ObservedWrites {
   ): void {
     const { table } = this.plan;
     if (input.kind === 'range' && output.kind === 'range') {
-      this.answeredRange(i, input.range, output.range, at, known, made);
+      this.visitRange(i, input.range, output.range, at, known, made);
     } else if (input.kind === 'put' && made >= 0) {
       const key = known >= 0 ? known : table.find(input.put.key);
       this.wrote(key, made);
@@ -254,7 +258,7 @@ export class ObservedWrites {
       if (found === null) this.sawAbsent(key, made - 1);
       else if (found !== undefined) this.sawPair(i, found, at, made, key, false);
     } else if (input.kind === 'delete_range' && output.kind === 'delete_range') {
-      this.answeredDelete(i, input.delete_range, output.delete_range, at, made);
+      this.visitDelete(i, input.delete_range, output.delete_range, at, made);
     } else if (input.kind === 'txn' && output.kind === 'txn') {
       const { succeeded, responses } = output.txn;
       for (const compare of succeeded ? input.txn.compare : []) {
@@ -264,15 +268,15 @@ export class ObservedWrites {
       const operations = succeeded ? input.txn.success : input.txn.failure;
       for (let n = 0; n < operations.length; n++) {
         const response = responses[n];
-        if (response !== undefined) this.answer(i, operations[n] as RequestOp, response, at, -1, made);
+        if (response !== undefined) this.visitResponse(i, operations[n] as RequestOp, response, at, -1, made);
       }
     }
   }
 
-  private answeredDelete(
+  private visitDelete(
     i: number,
     { key: from, range_end }: DeleteRangeRequest,
-    { deleted, prev_kvs = [] }: DeleteRangeAnswer,
+    { deleted, prev_kvs = [] }: DeleteRangeResult,
     at: number,
     made: number,
   ): void {
@@ -285,19 +289,19 @@ export class ObservedWrites {
     if (made < 0 && isOneKey(range_end)) this.sawAbsent(table.find(from), at);
   }
 
-  private answeredRange(
+  private visitRange(
     i: number,
     input: RangeRequest,
-    output: RangeAnswer,
+    output: RangeResult,
     at: number,
     known: number,
     made: number,
   ): void {
-    // Reads of certain revisions are collected on their own.
+    // Reads of old revisions are collected separately.
     if (i >= 0 && this.isPast(input, at)) return;
     for (const pair of output.kvs) this.sawPair(i, pair, at, made, known, input.keys_only === true);
     const isOne = isOneKey(input.range_end);
-    // In a txn that writes it may have gone by the txn's own hand.
+    // In a writing txn, the txn itself may have deleted the key.
     const isAbsent =
       output.kvs.length === 0 &&
       (output.count === 0 || (output.count === undefined && input.count_only !== true && !isFiltered(input)));
@@ -317,7 +321,9 @@ export class ObservedWrites {
     this.saw(i, id, shown, mod_revision - this.slots.initial, create_revision, version, at);
   }
 
-  /** Somebody saw at slot `at` that another put the key. `create` and `version` are 0 where that was not told. */
+  /**
+   * Records that at slot `at` the key's last put was `slot`. `create` and `version` are 0 if not reported.
+   */
   private saw(
     i: number,
     key: number,
@@ -398,7 +404,7 @@ export class ObservedWrites {
     if (key >= 0) this.note(this.present, this.lastPresent, key, slot);
   }
 
-  /** Only the first behind an open slot is ever asked for. */
+  /** Adds an entry. Only the first one after each open slot is ever queried, so the rest are skipped. */
   private note(lists: Lists, lastOf: Int32Array, key: number, slot: number): void {
     const last = lastOf[key] as number;
     if (last >= 0 && slot >= last && !this.slots.openBetween(last, slot)) return;
@@ -410,7 +416,7 @@ export class ObservedWrites {
 /** What is known of a key at some slot. */
 const State = { unknown: 0, absent: 1, present: 2 } as const;
 
-/** A change that nobody said they made, and that must have been made behind one slot, up to another. */
+/** A change that no response claims, but that must have happened in the slots (from, to]. */
 export interface MissingChange {
   readonly key: number;
   readonly isPut: boolean;
@@ -419,19 +425,21 @@ export interface MissingChange {
 }
 
 /**
- * Finds changes that are missing between what is known of a key and what is seen of it next: told of all that is known in the order
- * of slots. Where versions count the changes of a key, that says more.
+ * Finds changes missing between a key's known state and its next observation. It must be fed in slot order.
+ * Where versions are reported, the segments in key_facts.ts give more information.
  */
 class MissingChanges {
   readonly found: MissingChange[] = [];
   private readonly slots: Slots;
   /** Keys that open slots created. */
   private readonly openCreates = new Map<number, number>();
-  // Per key: what it was, at which slot, and which slot had put it, 0 if that is not known.
+  // Per key: its last known state, the slot of that state, and the slot that put it (0 if unknown).
   private readonly state: Uint8Array;
   private readonly at: Int32Array;
   private readonly madeAt: Int32Array;
-  /** Per slot that put a key which had been there: since when that was known; 0 for the others. */
+  /**
+   * Per slot that overwrote an existing key: the slot at which the key was last known to exist. Otherwise 0.
+   */
   private readonly presentBefore: Int32Array;
 
   constructor(slots: Slots, keys: number) {
@@ -451,7 +459,7 @@ class MissingChanges {
     this.set(key, State.absent, slot, 0);
   }
 
-  /** It was changed in a way that is not looked into. */
+  /** Records a change whose result is not tracked. */
   changed(key: number, slot: number): void {
     this.set(key, State.unknown, slot, 0);
   }
@@ -461,13 +469,13 @@ class MissingChanges {
     this.set(key, State.absent, slot, 0);
   }
 
-  /** `made`: the slot that put it, 0 if that was not told. */
+  /** `made` is the slot that put the key, or 0 if not reported. */
   sawPresent(key: number, slot: number, made: number): void {
     if (this.state[key] === State.absent && made === 0) this.need(key, true, this.at[key] as number, slot);
     this.set(key, State.present, slot, made);
   }
 
-  /** Somebody saw that the key was not as a slot had left it. */
+  /** Records that the key's mod revision was not that of slot `made`. */
   sawOther(key: number, slot: number, made: number): void {
     if (made <= 0) return this.sawPresent(key, slot, 0);
     if (this.madeAt[key] !== made) return;
@@ -475,7 +483,7 @@ class MissingChanges {
     this.set(key, State.unknown, slot, 0);
   }
 
-  /** Somebody saw that the slot created the key. */
+  /** Records an observation that the slot created the key. */
   created(key: number, slot: number): void {
     if (this.slots.isOpen(slot)) this.openCreates.set(slot, key);
     const before = this.presentBefore[slot] as number;
@@ -485,8 +493,8 @@ class MissingChanges {
   }
 
   /**
-   * To be called once behind the last slot. A key that an open slot created had been deleted before. `writes`, `absent`: per key where
-   * known writes changed it, and where it was seen absent; of those with no open slot between them, the first.
+   * Call once after the last slot. Adds the delete that must precede a key's re-creation at an open slot.
+   * `writes` and `absent` are the lists of `ObservedWrites`.
    */
   finish(plan: PackedHistory, writes: Lists, absent: Lists): void {
     for (const [slot, key] of this.openCreates) {

@@ -1,6 +1,7 @@
 /**
- * A history as the store's check reads it: packed while it is recorded or read, one operation after the other. Each gets its role: it made
- * a revision, saw one, may have made one without anybody hearing of it, or has none at all (errors, compactions).
+ * The store check's input, built one operation at a time while a history is recorded or read. Each operation
+ * gets a `Role`: it produced a revision, observed one, may have produced one, or has none (errors,
+ * compactions).
  */
 import type { RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
@@ -14,13 +15,13 @@ import {
   isOneKey,
   type LeaseId,
   noLease,
-  type RangeAnswer,
+  type RangeResult,
   revisionOf,
 } from '../history/etcd_history.ts';
-import { type Life, livesOf } from './lease_lives.ts';
+import { type LeaseLife, livesOf } from './lease_lives.ts';
 import {
-  addAnsweredPlainly,
-  addUnansweredPlainly,
+  addPlainCompleted,
+  addPlainUnknown,
   Columns,
   expiryOf,
   hasWritten,
@@ -33,32 +34,35 @@ import {
 import { KeyTable, LeaseTable } from './key_table.ts';
 
 /**
- * A history in columns of numbers, filled one operation after the other, so that a million operations need neither a million
- * objects nor a look at them: plain ones, answered or not, keep only numbers and their value; the others keep their object.
+ * A history in columnar form. Plain operations keep only numbers and their value. The others keep their
+ * object.
  */
 export class PackedHistory {
   readonly table = new KeyTable();
   readonly leases = new LeaseTable();
   readonly columns: Columns;
-  /** Operations with roles `open` and `revoke`: they can have made a revision that nobody said they made. */
+  /** Operations with role `open` or `revoke`, which can have produced an open slot. */
   readonly open: number[] = [];
   /** Operations with role `unnumbered`. */
   readonly unnumbered: number[] = [];
   /** Writes of which only the effect is known (`addEffect`). */
   readonly effects = new Set<number>();
-  /** Reads of certain revisions, by those once the history is complete. */
+  /** Reads of specific revisions. `finish` sorts them by revision. */
   readonly past: PastRead[] = [];
   /** Number of operations of role `write`. */
   writes = 0;
-  /** An operation whose answer lacks the revision that this check lives on; -1 if none. */
+  /** An operation whose response lacks a usable revision, or -1. */
   withoutRevision = -1;
   lastRevision = 0;
   /** The operation that saw `lastRevision`; -1 for a watcher. */
   lastSeenBy = -1;
-  /** Renewals are taken at their word: a lease does not run out for the time that one tells, and is gone if one says so. */
+  /**
+   * If true, renewals constrain the order: a lease lives for the TTL that a renewal returned, and is gone if
+   * a renewal reports so.
+   */
   readonly renewalsHold: boolean;
-  /** The leases of which they are: those that were granted once, for a known time. */
-  lives: ReadonlyMap<LeaseId, Life> = new Map();
+  /** The leases to which `renewalsHold` applies: those granted once, with a known TTL. */
+  lives: ReadonlyMap<LeaseId, LeaseLife> = new Map();
   /** Operations that keep their object: all that are not plain. */
   private readonly kept = new Map<number, EtcdOperation>();
   private expiries: EtcdOperation[] = [];
@@ -69,7 +73,9 @@ export class PackedHistory {
     this.renewalsHold = renewalsHold;
   }
 
-  /** Operations, and an open revoke behind them for each lease that may have run out. */
+  /**
+   * The number of operations. After `finish` it includes an open revoke for each lease that may have expired.
+   */
   get count(): number {
     return this.columns.count;
   }
@@ -78,9 +84,9 @@ export class PackedHistory {
     const { input, outcome } = operation;
     const i = this.columns.add(operation);
     if (outcome.status === 'ok') {
-      const role = addAnsweredPlainly(this.columns, this.table, i, input, outcome.output);
-      if (role !== Role.none) return this.answeredPlainly(i, role);
-    } else if (outcome.status === 'unknown' && addUnansweredPlainly(this.columns, this.table, i, input)) {
+      const role = addPlainCompleted(this.columns, this.table, i, input, outcome.output);
+      if (role !== Role.none) return this.countPlain(i, role);
+    } else if (outcome.status === 'unknown' && addPlainUnknown(this.columns, this.table, i, input)) {
       if (this.columns.role[i] === Role.open) this.open.push(i);
       return;
     }
@@ -90,19 +96,19 @@ export class PackedHistory {
       const expiry = expiryOf(operation, this.expiries.length);
       if (expiry !== null) this.expiries.push(expiry);
     }
-    this.mention(i, input);
-    if (outcome.status === 'unknown') this.unanswered(i, input);
-    else this.answered(i, input, outcome.output);
+    this.internKeys(i, input);
+    if (outcome.status === 'unknown') this.addUnknown(i, input);
+    else this.addCompleted(i, input, outcome.output);
   }
 
-  /** Adds only what a write did at its revision: nobody is held to the rest of its answer. */
+  /** Adds only a write's effect at its revision. The rest of its response is not checked. */
   addEffect(operation: EtcdOperation, output: EtcdResponse): void {
     const revision = revisionOf(output);
     if (revision === undefined || revision > revisionMax) return;
     const input = takenBranch(operation.input, output);
     const i = this.columns.add(operation);
     this.kept.set(i, { ...operation, input, outcome: { status: 'unknown' } });
-    this.mention(i, input);
+    this.internKeys(i, input);
     this.columns.role[i] = Role.write;
     this.columns.revision[i] = revision;
     this.writes++;
@@ -110,14 +116,14 @@ export class PackedHistory {
     if (revision > this.lastRevision) [this.lastRevision, this.lastSeenBy] = [revision, i];
   }
 
-  /** To be called once behind the last operation. */
+  /** Call after adding the last operation. */
   finish(watches: EtcdHistory['watches']): void {
     if (this.complete) return;
     this.complete = true;
     const { expiries } = this;
     this.expiries = [];
     if (this.renewalsHold && expiries.length > 0) this.lives = livesOf([...this.kept.values()]);
-    for (const expiry of expiries) this.add(this.putOff(expiry));
+    for (const expiry of expiries) this.add(this.postponeExpiry(expiry));
     this.past.sort(comparePastReads);
     for (const { responses } of watches) {
       for (const { response } of responses) {
@@ -130,14 +136,14 @@ export class PackedHistory {
     }
   }
 
-  /** The operation as it was added; a plain one is put together again. */
+  /** Returns operation `i`, rebuilding it from the columns if it is plain. */
   at(i: number): EtcdOperation {
     return this.isPlain(i)
       ? plainOperation(this.columns, i, this.table.keys[this.columns.key[i] as number] as ByteString)
       : (this.kept.get(i) as EtcdOperation);
   }
 
-  /** Those that are not plain, in order, with their positions. */
+  /** The non-plain operations in order, with their indexes. */
   keptOperations(): Iterable<readonly [number, EtcdOperation]> {
     return this.kept;
   }
@@ -146,7 +152,7 @@ export class PackedHistory {
     return this.columns.plain[i] !== Plain.no;
   }
 
-  private putOff(expiry: EtcdOperation): EtcdOperation {
+  private postponeExpiry(expiry: EtcdOperation): EtcdOperation {
     const { input } = expiry;
     const life = input.kind === 'lease_revoke' ? this.lives.get(input.lease_revoke.ID) : undefined;
     let { callNs, callSequence } = expiry;
@@ -155,8 +161,8 @@ export class PackedHistory {
     return { ...expiry, callNs, callSequence };
   }
 
-  /** The short way for what histories are full of. */
-  private answeredPlainly(i: number, role: number): void {
+  /** Fast path for completed plain operations. */
+  private countPlain(i: number, role: number): void {
     if (role === Role.write) this.writes++;
     const revision = this.columns.revision[i] as number;
     if (revision <= this.lastRevision) return;
@@ -164,7 +170,7 @@ export class PackedHistory {
     this.lastSeenBy = i;
   }
 
-  private mention(i: number, input: EtcdRequest): void {
+  private internKeys(i: number, input: EtcdRequest): void {
     switch (input.kind) {
       case 'put':
         if (i >= 0) this.columns.key[i] = this.table.intern(input.put.key);
@@ -182,8 +188,8 @@ export class PackedHistory {
         return;
       case 'txn':
         for (const { key } of input.txn.compare) this.table.intern(key);
-        for (const each of input.txn.success) this.mention(-1, each);
-        for (const each of input.txn.failure) this.mention(-1, each);
+        for (const each of input.txn.success) this.internKeys(-1, each);
+        for (const each of input.txn.failure) this.internKeys(-1, each);
         return;
       case 'lease_revoke':
         this.leases.intern(input.lease_revoke.ID);
@@ -195,7 +201,7 @@ export class PackedHistory {
     }
   }
 
-  private answered(i: number, input: EtcdRequest, output: EtcdResponse): void {
+  private addCompleted(i: number, input: EtcdRequest, output: EtcdResponse): void {
     const { kind } = input;
     if (kind === 'lease_grant') {
       const lease = grantedLease(this.at(i));
@@ -207,7 +213,7 @@ export class PackedHistory {
     if (output.kind === 'error' || kind === 'compact' || kind === 'lease_keep_alive') {
       this.columns.role[i] = Role.unnumbered;
       this.unnumbered.push(i);
-      // What was compacted had been there.
+      // A compacted revision must have existed.
       const compacted = input.kind === 'compact' && output.kind === 'compact' ? input.compact.revision : 0;
       if (compacted > this.lastRevision) [this.lastRevision, this.lastSeenBy] = [compacted, i];
       return;
@@ -235,7 +241,7 @@ export class PackedHistory {
     return isLocalRead(input) ? Role.stale : Role.observe;
   }
 
-  private unanswered(i: number, input: EtcdRequest): void {
+  private addUnknown(i: number, input: EtcdRequest): void {
     if (!mayWrite(input)) {
       if (input.kind === 'compact' || input.kind === 'lease_grant') {
         this.columns.role[i] = Role.unnumbered;
@@ -248,7 +254,7 @@ export class PackedHistory {
   }
 }
 
-/** What a request did, with the branches that its answer says it took. */
+/** Reduces a txn to the branches that its response shows were taken. */
 function takenBranch(input: EtcdRequest, output: EtcdResponse): EtcdRequest {
   if (input.kind !== 'txn' || output.kind !== 'txn') return input;
   const { succeeded, responses } = output.txn;
@@ -260,21 +266,21 @@ function takenBranch(input: EtcdRequest, output: EtcdResponse): EtcdRequest {
   return { kind: 'txn', txn: { compare: [], success, failure: [] } };
 }
 
-/** Somebody told what the store held at a revision, which may be older than the answer that tells it. */
+/** An observation of the store at a specific revision, which may be older than the response. */
 export interface PastRead {
-  /** The operation that was answered; -1 for a watcher. */
+  /** The observing operation. -1 for a watcher. */
   readonly by: number;
   readonly revision: number;
   readonly request: RangeRequest;
-  readonly response: RangeAnswer;
+  readonly response: RangeResult;
 }
 
-/** In the order in which a replay comes by. */
+/** Sorts reads in replay order. */
 export function comparePastReads(a: PastRead, b: PastRead): number {
   return a.revision - b.revision || a.by - b.by;
 }
 
-/** Adds the reads of certain revisions in an answer: the request itself, or those of the branches that a txn took. */
+/** Collects a response's reads of specific revisions, including those in the branches that a txn took. */
 function addPastReads(by: number, input: EtcdRequest, output: EtcdResponse, into: PastRead[]): void {
   if (input.kind === 'range') {
     const revision = input.range.revision ?? 0;

@@ -1,14 +1,14 @@
-/** Compares pairs that somebody read with the state of a replayed store, and says in words what is wrong with them. */
+/** Compares read results with the state of a replayed store, and describes any mismatch. */
 import type { RangeRequest, SortTarget } from '../../../../../core/api/kv.ts';
 import { type ByteString, compareStrings, toText } from '../../../../../core/base/bytes.ts';
-import { quoted } from '../history/call_words.ts';
+import { quoted } from '../history/call_format.ts';
 import {
   isInKeyOrder,
   isOneKey,
-  lookedAtMax,
+  fetchLimit,
   type Pair,
   passes,
-  type RangeAnswer,
+  type RangeResult,
   sortingOf,
 } from '../history/etcd_history.ts';
 import type { Columns } from './columns.ts';
@@ -16,22 +16,22 @@ import type { KeyTable, LeaseTable } from './key_table.ts';
 import type { ReplayStore } from './replay_store.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
-/** Why an answer is not the store's. */
+/** A mismatch between a response and the replayed store. */
 export interface Clash {
-  /** Number of the key that the answer is wrong about; -1 if it is not about one key. */
+  /** The number of the mismatched key, or -1 if the mismatch is not about one key. */
   readonly key: number;
-  /** What happened at revisions above this can be to blame, ... */
+  /** Only revisions above this one can have caused the mismatch. */
   readonly from: number;
-  /** ... up to this one. */
+  /** The last revision that can have caused it. */
   readonly until: number;
   /** A clause: `at revision 7 x is "b", written at revision 5`. */
   readonly text: StructuredMessage;
 }
 
-/** Compares what reads told with the state of a store, and says what is wrong with them. */
+/** Checks read results against a store. A method that returns false stores the mismatch in `clash`. */
 export class Reads {
   clash: Clash | null = null;
-  /** Of the state. */
+  /** The revision of the store's current state. */
   revision = 0;
   private readonly store: ReplayStore;
   private readonly table: KeyTable;
@@ -48,7 +48,7 @@ export class Reads {
     return false;
   }
 
-  /** The short way for a plain get: compares the numbers it told. */
+  /** Fast path for a plain get, using only its columns. */
   plainGet(columns: Columns, i: number, key: number, revision: number): boolean {
     const { store } = this;
     this.revision = revision;
@@ -66,8 +66,11 @@ export class Reads {
     return this.fail(key, store.lastSure[key] as number, this.stateAt(name, key));
   }
 
-  /** Whether the answer is the state's. `known`: the number of the request's key, -1 to look it up. */
-  range(request: RangeRequest, response: RangeAnswer, known: number): boolean {
+  /**
+   * Whether a range response matches the state. `known` is the number of the request's key, or -1 to look it
+   * up.
+   */
+  range(request: RangeRequest, response: RangeResult, known: number): boolean {
     if (!isInKeyOrder(request)) return this.sortedRange(request, response);
     if (!isOneKey(request.range_end)) return this.rangeOfMany(request, response);
     const id = known >= 0 ? known : this.table.find(request.key);
@@ -86,11 +89,11 @@ export class Reads {
     return pair === undefined || this.pair(pair, id, request.keys_only === true);
   }
 
-  /** `shown`: all that a limit may have cut. */
+  /** `shown` is the number of matching keys before the limit applies. */
   private wrongMore(shown: number, more: boolean): false {
     const text = msg(
       'store/wrong-more-flag',
-      'at revision {revision} {keys} to show, and it says that there {claim} more',
+      'at revision {revision} {keys} to show, and it reports that there {claim} more',
       {
         revision: this.revision,
         keys: keys(shown),
@@ -100,7 +103,7 @@ export class Reads {
     return this.fail(-1, 0, text);
   }
 
-  private rangeOfMany(request: RangeRequest, { kvs, count, more }: RangeAnswer): boolean {
+  private rangeOfMany(request: RangeRequest, { kvs, count, more }: RangeResult): boolean {
     const { table, store } = this;
     const order = table.inOrder();
     const end = table.upperBound(request.range_end as ByteString);
@@ -119,11 +122,11 @@ export class Reads {
       }
       if (found < limit) {
         if (pair === undefined || !isShown) {
-          // Either this one is missing, or the told one is not in order or not in the range.
+          // Either this key is missing, or the returned one is out of order or out of range.
           return this.fail(
             id,
             store.lastSure[id] as number,
-            msg('store/missing-key', '{state}, and it is not in the answer', {
+            msg('store/missing-key', '{state}, and it is not in the response', {
               state: this.stateAt(table.keys[id] as ByteString, id),
             }),
           );
@@ -137,7 +140,7 @@ export class Reads {
       return this.fail(
         -1,
         sureFrom,
-        msg('store/wrong-length', '{keys} in it at revision {revision}, and it answers with {length}', {
+        msg('store/wrong-length', '{keys} in it at revision {revision}, and it returns {length}', {
           keys: keys(found),
           revision: this.revision,
           length: kvs.length,
@@ -157,8 +160,8 @@ export class Reads {
     return more === undefined || more === isCut || this.wrongMore(found, more);
   }
 
-  /** A range that sorts or filters: which keys it shows rests on all that is in it. */
-  private sortedRange(request: RangeRequest, { kvs, count, more }: RangeAnswer): boolean {
+  /** Checks a range that sorts or filters. Its result depends on every key in the range. */
+  private sortedRange(request: RangeRequest, { kvs, count, more }: RangeResult): boolean {
     const { table, store } = this;
     const wanted = wantedKeys(request, table, store);
     const limit = request.limit ?? 0;
@@ -187,7 +190,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-page-length', '{state}, of which it shows {shown}, and it answers with {length}', {
+        msg('store/wrong-page-length', '{state}, of which it shows {shown}, and it returns {length}', {
           state,
           shown,
           length: kvs.length,
@@ -211,16 +214,16 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-key', 'it answers with the key {key}, which is not the one asked for', {
+        msg('store/wrong-key', 'it returns the key {key}, which is not the one requested', {
           key: toText(pair.key),
         }),
       );
-    // No state has to do with it.
+    // This mismatch does not depend on the state.
     if (keysOnly && pair.value !== '')
       return this.fail(
         -1,
         Infinity,
-        msg('store/unexpected-value', 'it shows the value of {key}, and was asked for keys only', {
+        msg('store/unexpected-value', 'it shows the value of {key}, although only keys were requested', {
           key: toText(name),
         }),
       );
@@ -229,12 +232,12 @@ export class Reads {
       (!keysOnly && pair.value !== store.value[id])
     ) {
       const sure = store.lastSure[id] as number;
-      // What it tells was certainly changed since: nobody else is to blame.
+      // The returned pair was certainly overwritten, so no open slot is to blame.
       const isOld = pair.mod_revision !== undefined && pair.mod_revision < sure;
       return this.fail(id, isOld ? this.revision : sure, this.stateAt(name, id));
     }
     if (pair.create_revision !== undefined && pair.create_revision !== store.create[id]) {
-      // Whatever was before both of them, one of them would still be wrong.
+      // No change before both create revisions can resolve the mismatch.
       const from = Math.min(pair.create_revision, store.create[id] as number) - 1;
       const text = msg(
         'store/create-revision',
@@ -270,7 +273,7 @@ export class Reads {
     return true;
   }
 
-  /** If the pair's last change is told, and right, then what is wrong was done before that. */
+  /** If the pair's mod revision is reported and correct, the cause lies at or before it. */
   private untilLast({ mod_revision }: Pair, id: number): number {
     return mod_revision === undefined ? Infinity : (this.store.mod[id] as number);
   }
@@ -318,7 +321,8 @@ function place(at: number): string {
 }
 
 /**
- * Numbers of the keys that a range may show, in its order; its limit cuts behind that. Of ties the one with the lower key comes first.
+ * The numbers of the keys that a range matches, in its sort order and before its limit applies. Ties are
+ * sorted by key.
  */
 function wantedKeys(request: RangeRequest, table: KeyTable, store: ReplayStore): number[] {
   const found: number[] = [];
@@ -326,7 +330,7 @@ function wantedKeys(request: RangeRequest, table: KeyTable, store: ReplayStore):
     if (store.mod[id] !== 0) found.push(id);
   });
   const wanted = found
-    .slice(0, lookedAtMax(request))
+    .slice(0, fetchLimit(request))
     .filter((id) => passes(request, store.mod[id] as number, store.create[id] as number));
   const sorting = sortingOf(request);
   if (sorting === null) return wanted;
@@ -338,7 +342,7 @@ function wantedKeys(request: RangeRequest, table: KeyTable, store: ReplayStore):
   );
 }
 
-/** Orders two keys of the store by what a range sorts by; 0: a tie, which etcd may show either way round. */
+/** Compares two keys by a range's sort target. etcd may return ties in either order. */
 function compareBy(target: SortTarget, a: number, b: number, table: KeyTable, store: ReplayStore): number {
   switch (target) {
     case 'KEY':
@@ -354,7 +358,7 @@ function compareBy(target: SortTarget, a: number, b: number, table: KeyTable, st
   }
 }
 
-/** Place of the first pair told that can't stand there; -1 if all can. Of keys that tie any may stand first. */
+/** The index of the first returned pair that is out of place, or -1. Tied keys may appear in any order. */
 function misplaced(
   request: RangeRequest,
   kvs: readonly Pair[],
@@ -367,7 +371,7 @@ function misplaced(
   return kvs.findIndex(({ key }, at) => {
     const id = table.find(key);
     const expected = wanted[at];
-    // Each may be shown once.
+    // Each key may appear only once.
     if (expected === undefined || !left.delete(id)) return true;
     return id !== expected && (target === undefined || compareBy(target, id, expected, table, store) !== 0);
   });

@@ -1,6 +1,6 @@
 /**
- * Replays requests, one revision after the other, and compares what clients were answered with what the store holds then. Where nobody heard
- * an answer the request only has its effect.
+ * Replays requests in revision order and compares each response with the store's state. A request without a
+ * response is only applied.
  */
 import type {
   Compare,
@@ -12,7 +12,7 @@ import type {
 import { type ByteString, compareStrings, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
 import { kindText } from '../history/call_json.ts';
 import {
-  type DeleteRangeAnswer,
+  type DeleteRangeResult,
   type EtcdRequest,
   type EtcdResponse,
   foundByDelete,
@@ -22,9 +22,9 @@ import {
   keepsSomething,
   type LeaseId,
   noLease,
-  type PutAnswer,
-  type RangeAnswer,
-  type TxnAnswer,
+  type PutResult,
+  type RangeResult,
+  type TxnResult,
 } from '../history/etcd_history.ts';
 import { type Columns, Plain, Role } from './columns.ts';
 import type { KeyTable, LeaseTable } from './key_table.ts';
@@ -32,7 +32,7 @@ import { keys, Reads } from './reads.ts';
 import type { ReplayStore } from './replay_store.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
-/** Whether a compare holds for one key of the store; -1: one that nobody ever wrote. */
+/** Whether a compare holds for one key. `id` is -1 for a key that was never written. */
 function holdsFor(compare: Compare, id: number, store: ReplayStore, leases: LeaseTable): boolean {
   const exists = id >= 0 && store.mod[id] !== 0;
   switch (compare.target) {
@@ -52,7 +52,7 @@ function holdsFor(compare: Compare, id: number, store: ReplayStore, leases: Leas
   }
 }
 
-/** Applies requests to a store and compares their answers, which may be null where nobody heard one. */
+/** Applies requests to a store and checks their responses. A response is null if none arrived. */
 export class Replay {
   readonly store: ReplayStore;
   readonly reads: Reads;
@@ -60,11 +60,17 @@ export class Replay {
   changed = false;
   private readonly table: KeyTable;
   private readonly leases: LeaseTable;
-  /** The oldest revision that the last `run` read, without a look at what it found there; Infinity: none but its own. */
+  /**
+   * The oldest past revision that the last `run` read, or Infinity. `runPast` checks the results of such
+   * reads.
+   */
   oldestRead = Infinity;
   private revision = 0;
   private sure = true;
-  /** Branches of a txn and of those nested in it, in the order they are met: all are decided before anything changes. */
+  /**
+   * The branch taken by a txn and each nested txn, in visiting order. All compares are evaluated before any
+   * write.
+   */
   private branches: boolean[] = [];
   private nextBranch = 0;
 
@@ -76,8 +82,8 @@ export class Replay {
   }
 
   /**
-   * Applies a request as the change at `revision`, or reads at it. False with `clash` if the answer is wrong. `key` is the
-   * number of the request's key, -1 to look it up.
+   * Applies a request as the change at `revision`, or reads at that revision. Returns false and sets
+   * `reads.clash` if the response is wrong. `key` is the number of the request's key, or -1 to look it up.
    */
   run(
     request: EtcdRequest,
@@ -94,18 +100,18 @@ export class Replay {
     return this.step(request, response, key);
   }
 
-  /** Compares what somebody told of the state at this revision. */
-  runPast(request: RangeRequest, response: RangeAnswer, revision: number): boolean {
+  /** Checks a read of this revision that was made at a later one. */
+  runPast(request: RangeRequest, response: RangeResult, revision: number): boolean {
     this.reads.revision = revision;
     return this.reads.range(request, response, -1);
   }
 
-  /** The short way for a put without a lease. */
+  /** Fast path for a put without a lease. */
   runPut(key: number, value: ByteString, revision: number): void {
     this.store.put(key, value, -1, revision, true);
   }
 
-  /** The short way for a plain delete; false if the answer is wrong, without saying why. */
+  /** Fast path for a plain delete. Returns false, without details, if the response is wrong. */
   runDelete(columns: Columns, i: number, key: number, revision: number): boolean {
     const exists = this.store.mod[key] !== 0;
     if (exists !== (columns.detail[i] === 1)) return false;
@@ -113,7 +119,7 @@ export class Replay {
     return true;
   }
 
-  /** The short way for a plain swap; false if the answer is wrong, without saying why. */
+  /** Fast path for a plain swap. Returns false, without details, if the response is wrong. */
   runSwap(columns: Columns, i: number, key: number, revision: number): boolean {
     const isExpected = this.store.mod[key] === columns.operand[i];
     if (isExpected !== (columns.role[i] === Role.write)) return false;
@@ -122,7 +128,7 @@ export class Replay {
     return true;
   }
 
-  /** The short way for a plain operation without an answer; false if it changes nothing. */
+  /** Fast path for a plain open operation. Returns false if it changes nothing. */
   runOpen(columns: Columns, i: number, revision: number): boolean {
     const { store } = this;
     const key = columns.key[i] as number;
@@ -139,7 +145,7 @@ export class Replay {
 
   private step(request: EtcdRequest, response: EtcdResponse | null, key: number): boolean {
     if (response !== null && response.kind !== request.kind) {
-      return this.answeredAs(request, response);
+      return this.wrongResponseKind(request, response);
     }
     switch (request.kind) {
       case 'put':
@@ -149,8 +155,8 @@ export class Replay {
           return this.past(request.range.revision as number, response === null);
         return response?.kind !== 'range' || this.reads.range(request.range, response.range, key);
       case 'delete_range': {
-        const answer = response?.kind === 'delete_range' ? response.delete_range : null;
-        return this.deleteRange(request.delete_range, answer);
+        const result = response?.kind === 'delete_range' ? response.delete_range : null;
+        return this.deleteRange(request.delete_range, result);
       }
       case 'txn':
         this.branches = [];
@@ -164,20 +170,21 @@ export class Replay {
     }
   }
 
-  private answeredAs(request: EtcdRequest, response: EtcdResponse): false {
+  private wrongResponseKind(request: EtcdRequest, response: EtcdResponse): false {
     return this.reads.fail(
       -1,
       0,
-      msg('store/wrong-response-kind', 'a {request} is answered as a {response}', {
+      msg('store/wrong-response-kind', 'a {request} got the response of a {response}', {
         request: kindText(request),
         response: kindText(response),
       }),
     );
   }
 
-  /** A read of a certain revision: its answer is compared when the replay is there (`runPast`). */
+  /** Notes a read of a specific revision. `runPast` checks its result when the replay is at that revision. */
   private past(revision: number, isOpen: boolean): boolean {
-    // Of an open request nobody knows that it was not refused: the revision must have been there before it began.
+    // An open request that reads a future revision would have failed, so it cannot have produced this
+    // revision.
     if (isOpen && revision >= this.revision) return false;
     this.oldestRead = Math.min(this.oldestRead, revision);
     return true;
@@ -185,7 +192,7 @@ export class Replay {
 
   // --- changes
 
-  private put(request: PutRequest, answer: PutAnswer | null, known: number): boolean {
+  private put(request: PutRequest, result: PutResult | null, known: number): boolean {
     const { store } = this;
     const { key } = request;
     const id = known >= 0 ? known : this.table.find(key);
@@ -211,11 +218,11 @@ export class Replay {
         msg('store/lease-state-at', '{state} at revision {revision}', { state, revision: this.revision }),
       );
     }
-    const found = answer === null ? undefined : pairBefore(answer, request.prev_kv);
+    const found = result === null ? undefined : pairBefore(result, request.prev_kv);
     if (found !== undefined && !this.reads.previous(id, found)) return false;
     const keepsValue = request.ignore_value === true;
     const value = keepsValue ? (store.value[id] as ByteString) : (request.value ?? emptyByteString);
-    // What a kept value is rests on who wrote it.
+    // A kept value depends on the previous writer, so it is not certain.
     store.put(id, value, number, this.revision, this.sure && !keepsValue);
     this.changed = true;
     return true;
@@ -230,11 +237,11 @@ export class Replay {
     const isGranted = this.leases.possiblyGranted(lease, Infinity) > 0;
     return isGranted
       ? msg('lease/not-yet-granted', 'was not granted yet')
-      : msg('lease/never-granted', 'was granted by nobody');
+      : msg('lease/never-granted', 'was never granted');
   }
 
-  private deleteRange(request: DeleteRangeRequest, answer: DeleteRangeAnswer | null): boolean {
-    const kvs = answer === null ? undefined : foundByDelete(answer, request.prev_kv);
+  private deleteRange(request: DeleteRangeRequest, result: DeleteRangeResult | null): boolean {
+    const kvs = result === null ? undefined : foundByDelete(result, request.prev_kv);
     if (kvs !== undefined) {
       const { prev_kv: _, ...range } = request;
       if (!this.reads.range(range, { kvs }, -1)) return false;
@@ -249,13 +256,13 @@ export class Replay {
       deleted++;
     });
     if (deleted > 0) this.changed = true;
-    if (answer === null || answer.deleted === deleted) return true;
+    if (result === null || result.deleted === deleted) return true;
     const key = isOneKey(request.range_end) ? last : -1;
     return this.reads.fail(
       key,
       sureFrom,
       msg('store/wrong-delete-count', '{deleted} deleted, but {keys} in it at revision {revision}', {
-        deleted: answer.deleted,
+        deleted: result.deleted,
         keys: keys(deleted),
         revision: this.revision,
       }),
@@ -266,7 +273,8 @@ export class Replay {
     const { store, leases } = this;
     if (lease < 0 || !this.isAlive(lease)) return false;
     for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
-    // Ends that nobody knows of came before it. Without keys it made no revision: then it may stand before the last grants.
+    // Earlier grants of this lease ended unobserved. A revoke without keys produces no revision, so it may
+    // precede the latest grants.
     const before = leases.surelyGranted(lease, this.changed ? this.revision : this.revision - 1);
     store.end(lease, Math.max((store.ended[lease] as number) + 1, before));
     return true;
@@ -291,24 +299,24 @@ export class Replay {
     }
   }
 
-  private txn(request: TxnRequest, answer: TxnAnswer | null): boolean {
+  private txn(request: TxnRequest, result: TxnResult | null): boolean {
     const succeeded = this.branches[this.nextBranch++] as boolean;
-    if (answer !== null && answer.succeeded !== succeeded) return this.comparedWrongly(request, succeeded);
+    if (result !== null && result.succeeded !== succeeded) return this.comparedWrongly(request, succeeded);
     const operations = succeeded ? request.success : request.failure;
-    if (answer !== null && answer.responses.length !== operations.length) {
+    if (result !== null && result.responses.length !== operations.length) {
       return this.reads.fail(
         -1,
         0,
         msg('store/wrong-result-count', 'it has {operations} operations and {responses} results', {
           operations: operations.length,
-          responses: answer.responses.length,
+          responses: result.responses.length,
         }),
       );
     }
     for (let i = 0; i < operations.length; i++) {
       const operation = operations[i] as EtcdRequest;
-      const response = answer === null ? null : (answer.responses[i] as EtcdResponse);
-      if (response !== null && response.kind !== operation.kind) return this.answeredAs(operation, response);
+      const response = result === null ? null : (result.responses[i] as EtcdResponse);
+      if (response !== null && response.kind !== operation.kind) return this.wrongResponseKind(operation, response);
       if (operation.kind === 'txn') {
         if (!this.txn(operation.txn, response?.kind === 'txn' ? response.txn : null)) return false;
       } else if (!this.step(operation, response, -1)) {
@@ -321,7 +329,7 @@ export class Replay {
   private comparedWrongly(request: TxnRequest, succeeded: boolean): boolean {
     const { store, table } = this;
     const verb = succeeded ? msg('store/compares-hold', 'hold') : msg('store/compares-fail', 'do not hold');
-    // All compares are decided before anything changes: what the store has now is not what they saw.
+    // Compares are evaluated before any write, so the current state is not the one that they saw.
     if (this.changed) {
       return this.reads.fail(
         -1,

@@ -1,6 +1,6 @@
 /**
- * The newest state of etcd's store while a history is replayed: a column per property, a row per key, and a log that undoes changes. Nothing is
- * allocated per change.
+ * The current state of etcd's store during a replay: one column per field, one row per key, and an undo log.
+ * A change allocates nothing.
  */
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 
@@ -14,12 +14,15 @@ export class ReplayStore {
   readonly lease: Int32Array;
   /** Revision of the last change of a key that certainly happened. */
   readonly lastSure: Int32Array;
-  /** Per lease how many of its lives are over: it may be granted again. */
+  /** Per lease id: how many of its grants have ended. */
   readonly ended: Int32Array;
   private readonly leaseHead: Int32Array;
   private readonly leaseNext: Int32Array;
   private readonly leasePrevious: Int32Array;
-  /** Rows of six numbers (key, mod, create, version, lease, lastSure), or (complement of a lease, ended, ...). */
+  /**
+   * The undo log. A row has six numbers: (key, mod, create, version, lease, lastSure) or (~lease, ended,
+   * ...).
+   */
   private log = new Int32Array(0);
   private logValues: ByteString[] = [];
   private logRows = 0;
@@ -77,7 +80,7 @@ export class ReplayStore {
     return this.leaseNext[key] as number;
   }
 
-  /** So many of its lives are over now. */
+  /** Sets how many of the lease's grants have ended. */
   end(lease: number, lives: number): void {
     if (this.logging) this.rememberEnd(lease);
     this.ended[lease] = lives;
@@ -85,19 +88,19 @@ export class ReplayStore {
 
   // --- undoing
 
-  /** From now on changes can be undone. `changes`: about how many there will be. */
+  /** Starts the undo log. `changes` is the expected number of changes. */
   keepLog(changes: number): void {
     this.logging = true;
     this.log = new Int32Array(6 * changes);
     this.logValues = new Array<ByteString>(changes);
   }
 
-  /** Where the log stands. */
+  /** The current position in the undo log, for `rollBack`. */
   mark(): number {
     return this.logRows;
   }
 
-  /** In the order of their changes. */
+  /** The keys changed since `mark`, in order of change. */
   keysChangedSince(mark: number): number[] {
     const keys: number[] = [];
     for (let row = mark; row < this.logRows; row++) keys.push(this.log[row * 6] as number);
@@ -143,7 +146,7 @@ export class ReplayStore {
     this.logValues[this.logRows - 1] = emptyByteString;
   }
 
-  /** Where the new row begins. */
+  /** Appends a row and returns its offset. */
   private append(): number {
     const base = this.logRows++ * 6;
     if (base + 6 > this.log.length) {

@@ -1,6 +1,6 @@
 /**
- * At which open revisions the changes are best made that something seen later calls for. This only says what to try first: a schedule that is
- * not the best one costs a longer search, never a wrong verdict.
+ * Plans at which open slots to make the changes that later observations require. The plan only decides what
+ * to try first. A poor plan makes the search longer but never changes the verdict.
  */
 import { addTo, type Candidate, type Candidates } from './candidates.ts';
 import type { KeyFacts } from './key_facts.ts';
@@ -8,22 +8,26 @@ import type { MissingChange } from './observed_writes.ts';
 import { Cursor, Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** Looks at taken slots, for each of them. */
-const looksPerSlot = 64;
+/** The matching's budget: visits to taken slots, per slot. */
+const visitsPerSlot = 64;
 
-/** Operations without an answer that can make the changes of one key. Each is counted on once. */
+/** The open operations that can change one key. Each is planned at most once. */
 class Makers {
   puts: readonly number[] = [];
   deletes: readonly number[] = [];
   readonly swaps: Candidate[] = [];
-  /** Slots that some swap took for the key's last change: who asks for a revision has most often seen it. */
+  /**
+   * Open slots that a swap expects as the key's mod revision. The client had probably observed that revision.
+   */
   readonly guesses: number[] = [];
-  /** Up to which slot the last maker fits: a swap only until its key is known to change. */
+  /**
+   * The highest slot that the last returned maker fits. A swap fits only until its key is known to change.
+   */
   highest = Infinity;
   private putsUsed = 0;
   private deletesUsed = 0;
 
-  /** The lowest slot that a maker of the next change fits, which is made behind one slot, up to another. */
+  /** Picks a maker for a change in the slots (from, to], and returns the lowest slot that it fits. */
   next({ isPut, from, to }: MissingChange, lowest: Float64Array): number {
     const at = isPut ? this.swaps.findIndex((each) => each.lowest <= to && each.highest > from) : -1;
     const [swap] = at < 0 ? [] : this.swaps.splice(at, 1);
@@ -31,32 +35,37 @@ class Makers {
     if (swap !== undefined) return swap.lowest;
     const maker = isPut ? this.puts[this.putsUsed++] : this.deletes[this.deletesUsed++];
     const slot = maker === undefined ? 0 : (lowest[maker] as number);
-    // Then somebody else made it.
+    // If this maker is too late, some other operation made the change.
     return slot > to ? 0 : slot;
   }
 }
 
 /**
- * The most urgent change first is not good enough: a key is often known to have been left alone in the middle of the time in which it was
- * changed.
+ * Assigns required changes to open slots by bipartite matching. Earliest deadline first is not enough,
+ * because a key is often known to be unchanged in the middle of a change's window.
  */
 export class Schedule {
   private readonly candidates: Candidates;
   private readonly slots: Slots;
   private readonly facts: KeyFacts;
-  /** Open slots of whose change nothing is known. */
+  /** Open slots whose change was not observed. */
   private readonly hidden: number[] = [];
   /** Per index of an open slot: how many of `hidden` are before it. */
   private readonly hiddenBefore: Int32Array;
   private readonly matching: Matching;
-  /** Per change of the matching: the segment that counts it, or the complement of its number in `facts.missing`. */
+  /**
+   * Per change of the matching: the segment that counts it, or the complement of its number in
+   * `facts.missing`.
+   */
   private readonly cause: number[] = [];
   /** Slots of each segment's changes, ascending, from `start[segment]` on. */
   private readonly start: Int32Array;
   private readonly planned: Int32Array;
-  /** Per key, by the slot until which it must have been changed: where that is done best. */
+  /** Per key: maps the deadline of a missing change to its planned slot. */
   private readonly plannedBefore = new Map<number, Map<number, number>>();
-  /** Per slot: 1 + the key that some swap expects to have been changed there, if such a change is called for; else 0. */
+  /**
+   * Per slot: 1 + the key that an open swap expects to change there, if that change is required. Otherwise 0.
+   */
   private readonly expected: Int32Array;
 
   constructor(candidates: Candidates, slots: Slots) {
@@ -68,7 +77,7 @@ export class Schedule {
       if (candidates.identified[index] === null && !this.facts.evidence.has(slot)) this.hidden.push(slot);
       this.hiddenBefore[index + 1] = this.hidden.length;
     });
-    this.matching = new Matching(this.hidden.length, looksPerSlot);
+    this.matching = new Matching(this.hidden.length, visitsPerSlot);
     this.expected = new Int32Array(slots.count + 1);
     this.collect();
     this.matching.run();
@@ -82,17 +91,17 @@ export class Schedule {
     return at < (this.start[segment + 1] as number) ? (this.planned[at] as number) : 0;
   }
 
-  /** Whether a key is best changed at this very slot, not sooner. */
+  /** Whether the key should change at exactly this slot and not sooner. */
   isExpected(key: number, slot: number): boolean {
     return this.expected[slot] === key + 1;
   }
 
-  /** The slot for the change of a key that must have been made by another slot. */
+  /** The planned slot for a key's change that is due by slot `to`. */
   slotBefore(key: number, to: number): number {
     return this.plannedBefore.get(key)?.get(to) ?? to;
   }
 
-  // --- what is to be made, and when it can be
+  // --- required changes and their possible slots
 
   private collect(): void {
     const { facts } = this;
@@ -108,7 +117,9 @@ export class Schedule {
     const { facts } = this;
     missing.sort((a, b) => (facts.missing[a] as MissingChange).to - (facts.missing[b] as MissingChange).to);
     let next = 0;
-    /** Those that are due by a slot; returns how many of them a segment counts. */
+    /**
+     * Adds the missing changes due by `slot`. Returns how many of them the segment's quota already includes.
+     */
     const addMissing = (slot: number, segment: number): number => {
       let counted = 0;
       for (; next < missing.length; next++) {
@@ -172,7 +183,7 @@ export class Schedule {
     }
   }
 
-  /** The places behind one slot, up to another, at which the key is not known to have been left alone. */
+  /** Adds the places in (from, to] at which the key is not known to be unchanged. */
   private stretches({ key, from, to }: MissingChange): void {
     const { facts, matching } = this;
     const { start, value: calmFrom, other: calmUntil } = facts.calm;
@@ -191,7 +202,7 @@ export class Schedule {
     return this.hiddenBefore[this.slots.openBelowOrAt(slot - 1)] as number;
   }
 
-  /** Whether somebody saw the change that a need is about. */
+  /** Whether a missing change was observed directly. */
   private isSeen({ key, from, to }: MissingChange): boolean {
     const { start, value: calmFrom } = this.facts.calm;
     const end = start[key + 1] as number;
@@ -202,7 +213,7 @@ export class Schedule {
     return false;
   }
 
-  // --- what came of it
+  // --- results
 
   private bySegment(): Int32Array {
     const { start, cause, hidden } = this;
@@ -234,18 +245,18 @@ export class Schedule {
 }
 
 /**
- * How many blind puts of a key can be used where nothing calls for one, when all that is called for later is made by such. A put
- * can be used from the slot on at which it was called.
+ * Counts a key's spare blind puts, assuming that blind puts make all of its later required changes. A put is
+ * available from the first slot that its call time allows.
  */
 export class Supply {
   /**
-   * Slots at which a key is put by somebody unknown, as far as that is planned or seen; with the puts that are there by then, less those
-   * that are needed by then, the least from there on.
+   * Per key: the slots at which an open put is planned or observed. `other` is the minimum, from that slot
+   * on, of available puts minus needed puts.
    */
   private readonly demands = new Lists();
-  /** Per key: the number of its class of blind puts, -1 for none, ... */
+  /** Per key: the index of its class of blind puts, or -1. */
   private readonly classOf: Int32Array;
-  /** ... and how many of them are not needed at all. */
+  /** Per key: how many of its blind puts are never needed. */
   private readonly unneeded: Int32Array;
   private readonly next: Cursor;
 
@@ -273,7 +284,10 @@ export class Supply {
     });
   }
 
-  /** Negative: some of what is called for must be made by others. `extra`: per class, puts that were used without a call. */
+  /**
+   * The number of spare puts. If it is negative, other operations must make some required changes. `extra`
+   * counts, per class, the puts used where none was required.
+   */
   spare(key: number, slot: number, extra: Int32Array): number {
     const number = this.classOf[key] as number;
     if (number < 0) return -1;
@@ -283,7 +297,7 @@ export class Supply {
     return least - (extra[number] as number);
   }
 
-  /** Returns how many are left behind the last demand. */
+  /** Fills in the spare counts. Returns the number of puts left after the last demand. */
   private countLeft(key: number, members: readonly number[], lowest: Float64Array): number {
     const { start, value: slot, other: left } = this.demands;
     const [first, end] = [start[key] as number, start[key + 1] as number];
@@ -301,15 +315,15 @@ export class Supply {
 }
 
 /**
- * Gives each of many jobs a place of its own among those that will do for it: a maximum matching, by augmenting paths (Berge 1957).
- * The places of a job are a few stretches of consecutive ones, so that a free one is found without a look at those that are taken.
+ * Assigns each job a distinct allowed place: a maximum bipartite matching by augmenting paths (Berge 1957). A
+ * job's places are a few contiguous ranges, so a free one is found without visiting the taken ones.
  */
 export class Matching {
   /** Per place: its job, -1 for none. */
   readonly jobAt: Int32Array;
   /** Per job: its place, -1 for none. */
   readonly placeOf: number[] = [];
-  // Stretches [low, high) of places. Those of a job: from `first` up to `end`, cut off below `lowest` and from `limit` on.
+  // Ranges [low, high) of places. A job has the ranges `first` up to `end`, clipped to [lowest, limit).
   private readonly low: number[] = [];
   private readonly high: number[] = [];
   private readonly first: number[] = [];
@@ -317,24 +331,26 @@ export class Matching {
   private readonly lowest: number[] = [];
   private readonly limit: number[] = [];
   private firstStretch = 0;
-  /** Per place: one at or behind it that is not taken yet, or on the way there. */
+  /** Union-find links from each place to the next free place at or after it. */
   private readonly free: Int32Array;
-  // Per place that is taken: the job whose search came by last, and the job that would move there.
+  // Per taken place: the job whose search last visited it, and the job that would move there.
   private readonly seen: Int32Array;
   private readonly mover: Int32Array;
-  private looksLeft: number;
+  private visitsLeft: number;
 
-  /** After so many looks at places that are taken, per place, jobs that find none are left without. */
+  /**
+   * `looksPerPlace` limits the visits to taken places. Beyond it, jobs without a free place stay unmatched.
+   */
   constructor(places: number, looksPerPlace: number) {
     this.jobAt = new Int32Array(places).fill(-1);
     this.free = new Int32Array(places + 1);
     for (let place = 0; place <= places; place++) this.free[place] = place;
     this.seen = new Int32Array(places).fill(-1);
     this.mover = new Int32Array(places);
-    this.looksLeft = looksPerPlace * places;
+    this.visitsLeft = looksPerPlace * places;
   }
 
-  /** What is stretched from now on is for the jobs that are added next. */
+  /** Starts a new set of ranges, which the jobs added next share. */
   begin(): void {
     this.firstStretch = this.low.length;
   }
@@ -345,7 +361,7 @@ export class Matching {
     this.high.push(high);
   }
 
-  /** A job that takes places from `lowest` on, before `limit`. */
+  /** Adds a job that accepts places in [lowest, limit). */
   add(lowest: number, limit: number): void {
     this.first.push(this.firstStretch);
     this.end.push(this.low.length);
@@ -354,7 +370,7 @@ export class Matching {
     this.placeOf.push(-1);
   }
 
-  /** A job's first choice, if it will do and is free; it may have to move later. */
+  /** Gives a job its preferred place, if that is allowed and free. The job may be moved later. */
   prefer(job: number, place: number): boolean {
     if (this.jobAt[place] !== -1 || this.placeOf[job] !== -1) return false;
     if (place < (this.lowest[job] as number) || place >= (this.limit[job] as number)) return false;
@@ -374,7 +390,7 @@ export class Matching {
         : Math.min(this.limit[job] as number, high[(end[job] as number) - 1] as number);
     const begin = (job: number): number =>
       first[job] === end[job] ? 0 : (low[first[job] as number] as number);
-    // Without gaps in its places the job that must be first is best served first, and nobody has to move.
+    // Earliest deadline first. If no job's places have gaps, this order needs no moves.
     const order = Array.from(placeOf.keys()).filter((job) => placeOf[job] === -1);
     order.sort((a, b) => last(a) - last(b) || begin(a) - begin(b) || a - b);
     for (const job of order) {
@@ -387,11 +403,11 @@ export class Matching {
   private take(place: number, job: number): void {
     this.jobAt[place] = job;
     this.placeOf[job] = place;
-    // Who has a place may move, but the place stays taken.
+    // A job may move later, but its place stays taken.
     this.free[place] = place + 1;
   }
 
-  /** The first place that is free and will do, or -1. */
+  /** The job's first free allowed place, or -1. */
   private freePlace(job: number): number {
     const { low, high } = this;
     const lowest = this.lowest[job] as number;
@@ -413,7 +429,7 @@ export class Matching {
     return place;
   }
 
-  /** Moves others, each to a place that will do for it, until one comes to a free place. */
+  /** Searches breadth first for an augmenting path: a chain of moves that ends at a free place. */
   private makeRoom(job: number): void {
     const { low, high, seen, mover } = this;
     const queue = [job];
@@ -424,7 +440,7 @@ export class Matching {
       for (let n = this.first[each] as number; n < (this.end[each] as number); n++) {
         const end = Math.min(limit, high[n] as number);
         for (let place = Math.max(lowest, low[n] as number); place < end; place++) {
-          if (--this.looksLeft < 0) return;
+          if (--this.visitsLeft < 0) return;
           if (seen[place] === job) continue;
           seen[place] = job;
           mover[place] = each;
@@ -434,7 +450,10 @@ export class Matching {
     }
   }
 
-  /** The last one found a free place; each of those before it takes the place of the next. */
+  /**
+   * Applies an augmenting path: the last job takes the free place, and each earlier job takes its
+   * successor's.
+   */
   private move(last: number, free: number, first: number): void {
     let [job, to] = [last, free];
     for (;;) {

@@ -1,12 +1,12 @@
 /**
- * Finds an order of all operations that explains every answer, or shows that there is none.
+ * Finds an order of all operations that explains every response, or proves that none exists.
  *
- * Most revisions name their maker: the write that was answered with them. A revision that no answer names is an open slot. Some write without
- * an answer must have made it, and which one is what is searched for:
+ * Most revisions are claimed by the response of the write that produced them. An unclaimed revision is an
+ * open slot. Some write without a response must have produced it, and the search determines which:
  *
  *     revision   2           3        4           5
- *     maker      put(x, 1)   (open)   put(x, 3)   (open)      <- unanswered: put(x, 2), put(y, 9)
- *     seen       x = 1       y = 9    x = 3                   <- so put(y, 9) made 3, which leaves put(x, 2) for 5
+ *     maker      put(x, 1)   (open)   put(x, 3)   (open)      <- no response: put(x, 2), put(y, 9)
+ *     seen       x = 1       y = 9    x = 3                   <- so put(y, 9) made 3, and put(x, 2) made 5
  */
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import { type EtcdRequest, isBlindPut } from '../history/etcd_history.ts';
@@ -19,20 +19,20 @@ import type { Clash } from './reads.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
 import type { Slots } from './slots.ts';
-import type { Watched } from './watched.ts';
+import type { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 interface StoreClash {
-  /** The operation whose answer can't be; -1 if a slot can't be filled, or a watcher told it. */
+  /** The operation whose response is impossible. -1 if a slot cannot be filled or a watch event conflicts. */
   readonly operation: number;
   /** Counted from the initial revision. */
   readonly slot: number;
   readonly text: StructuredMessage | null;
-  /** About one key, else null. */
+  /** The key involved, or null if there is no single one. */
   readonly key: ByteString | null;
 }
 
-/** That an operation without an answer made a slot. */
+/** The guess that an open operation produced a slot. */
 export interface Guess {
   readonly operation: number;
   readonly slot: number;
@@ -42,16 +42,19 @@ export interface StoreSearchResult {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
   readonly clash: StoreClash | null;
   readonly steps: number;
-  /** Per slot the operation that made it; of use only if linearizable. */
+  /** Per slot, the operation that produced it. Valid only if linearizable. */
   readonly makers: Int32Array;
-  /** What was tried in the clash's slot if nothing could fill it: operations, or complements of classes. */
+  /**
+   * If the clash is a slot that cannot be filled, the candidates tried: operations, or complements of
+   * classes.
+   */
   readonly tried: readonly number[];
 }
 
 /**
- * Replays the revisions one after the other. Where a slot is open it tries the candidates; where an answer is wrong it goes
- * back to the latest slot that can have to do with it (conflict-directed backjumping: Prosser 1993). An answer that no open
- * slot has to do with is a violation, whatever was tried.
+ * Replays the revisions in order and tries the candidates at each open slot. On a mismatch it jumps back to
+ * the latest slot that can be responsible (conflict-directed backjumping, Prosser 1993). A mismatch that no
+ * open slot can be responsible for is a violation.
  */
 export class StoreSearch {
   private readonly plan: PackedHistory;
@@ -61,34 +64,34 @@ export class StoreSearch {
   private readonly order: CandidateOrder | null;
   private readonly store: ReplayStore;
   private readonly replay: Replay;
-  private readonly answers: Answers;
+  private readonly responses: ResponseChecker;
   private readonly compactions: Compactions;
-  private readonly watched: Watched | null;
+  private readonly watched: WatchConstraints | null;
   private readonly makers: Int32Array;
   private ruledOut: readonly Guess[] = [];
   private steps = 0;
   private clash: StoreClash | null = null;
   private tried: readonly number[] = [];
   // Per open slot.
-  /** What can fill it, as long as no earlier one changes. */
+  /** The slot's candidates. Valid until an earlier slot changes. */
   private readonly lists: (readonly number[] | null)[];
   private readonly position: Int32Array;
   private readonly marks: Int32Array;
-  /** 1: it was filled with a guess, which is not the first of its list. */
+  /** 1 if the slot was filled by a sampled candidate instead of the first in its list. */
   private readonly guessed: Uint8Array;
   private readonly blamed: (Blame | null)[];
-  /** Keys of which it is known that nothing will do that leaves them alone. */
+  /** Keys that the slot must change: every candidate that leaves one of them unchanged is known to fail. */
   private readonly refuted: (number[] | null)[];
   /** Per operation: index of the open slot that it fills, or -1. */
   private readonly fills: Int32Array;
-  /** Per class of open operations: members before this one fill slots. */
+  /** Per class of open operations: the index of its first unused member. */
   readonly firstFree: Int32Array;
   /** Per operation: its class and its place in it; -1 for none. */
   private readonly classOf: Int32Array;
   private readonly placeInClass: Int32Array;
-  /** Per segment of the facts: changes that fill open slots. */
+  /** Per `KeyFacts` segment: the number of changes that fill open slots. */
   readonly spent: Int32Array;
-  /** Per class of open operations: how many fill slots without that a count of versions called for them. */
+  /** Per class of open operations: how many fill slots where no version count required them. */
   readonly extra: Int32Array;
 
   constructor(
@@ -97,7 +100,7 @@ export class StoreSearch {
     order: CandidateOrder | null,
     compactions: Compactions,
     past: readonly PastRead[],
-    watched: Watched | null,
+    watched: WatchConstraints | null,
   ) {
     const candidates = order === null ? null : order.candidates;
     this.plan = plan;
@@ -106,7 +109,7 @@ export class StoreSearch {
     this.order = order;
     this.store = new ReplayStore(plan.table.size, plan.leases.size);
     this.replay = new Replay(this.store, plan.table, plan.leases);
-    this.answers = new Answers(plan, slots, this.replay, past);
+    this.responses = new ResponseChecker(plan, slots, this.replay, past);
     this.compactions = compactions;
     this.watched = watched;
     this.makers = slots.owner.slice();
@@ -152,7 +155,7 @@ export class StoreSearch {
         blame = this.fill(openAt++);
       } else if (s > 0) {
         const mark = this.store.mark();
-        blame = this.blameOf(this.answers.apply(s) ?? this.unheard(s, mark));
+        blame = this.blameOf(this.responses.apply(s) ?? this.checkWatchedDeletes(s, mark));
       }
       blame ??= this.observe(s);
       while (blame !== null) {
@@ -164,32 +167,38 @@ export class StoreSearch {
         for (let later = openAt - 1; later >= back; later--) this.unfill(later);
         openAt = back + 1;
         s = slots.open[back] as number;
-        this.answers.goBack(s);
+        this.responses.goBack(s);
         blame = this.fill(back) ?? this.observe(s);
       }
     }
     return this.result('linearizable');
   }
 
-  /** Which keys an answered delete of a range removed rests on the open slots before it. */
-  private unheard(slot: number, mark: number): WrongAnswer | null {
+  /**
+   * Checks a completed range delete against the watch events. The keys that it removed depend on earlier open
+   * slots.
+   */
+  private checkWatchedDeletes(slot: number, mark: number): WrongResponse | null {
     const { watched, plan, slots, store } = this;
     if (watched === null || plan.isPlain(slots.owner[slot] as number)) return null;
-    // Puts are the same in every order: if a watcher missed them, that is for the checks of watches to say.
+    // Puts are the same in every order, so the watch checks report a missed one.
     const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
     if (!hasDeleted || watched.agree(slot + slots.initial, store, mark)) return null;
     return {
-      ...about(msg('store/watched-other-changes', 'a watcher heard of other changes')),
+      ...about(msg('store/watched-other-changes', 'a watcher received different changes')),
       operation: -1,
       slot,
     };
   }
 
-  /** What fills an open slot led to a contradiction: takes over whose fault that was, but for the slot itself. The store is as before the slot. */
+  /**
+   * Abandons an open slot's candidate after a conflict, and keeps the blame on the other slots. The store
+   * must be rolled back to before the slot.
+   */
   private leave(index: number, blame: Blame): void {
     const { plan, slots, candidates } = this;
     const operation = this.makers[slots.open[index] as number] as number;
-    // What a txn did rests on all that it compared.
+    // A txn's effect depends on every key that it compared.
     if (!plan.isPlain(operation)) this.blameFor(plan.at(operation).input, index, blame);
     const key = blame.keyOf(index);
     if (key >= 0 && candidates?.touches(operation, key) === false) (this.refuted[index] ??= []).push(key);
@@ -200,7 +209,7 @@ export class StoreSearch {
   }
 
   private observe(slot: number): Blame | null {
-    return this.blameOf(this.answers.observe(slot, this.makers[slot] as number));
+    return this.blameOf(this.responses.observe(slot, this.makers[slot] as number));
   }
 
   private result(verdict: StoreSearchResult['verdict']): StoreSearchResult {
@@ -215,14 +224,14 @@ export class StoreSearch {
 
   // --- open slots
 
-  /** Fills an open slot with the next candidate. Returns those to blame if there is none. */
+  /** Fills an open slot with the next candidate. If none is left, returns the slots to blame. */
   private fill(index: number): Blame | null {
     const { order, slots, store } = this;
     if (this.position[index] === -1 && this.lists[index] === null && this.guessed[index] === 0) {
-      // Most often the first will do, and the others need not be put in order.
+      // The best candidate usually works, so avoid sorting the rest.
       const best = order?.bestAt(index, store.mod, this) ?? null;
       if (best !== null && this.take(best, index)) {
-        // If a guess will not do all are tried, this one as well.
+        // If a sampled candidate fails, the whole list is tried, including that candidate.
         if (order?.isGuess === true) this.guessed[index] = 1;
         else this.position[index] = 0;
         return null;
@@ -241,12 +250,15 @@ export class StoreSearch {
     return this.blameAt(index);
   }
 
-  /** Those that are to blame for what could not fill an open slot. Most slots are filled at once, and need none. */
+  /**
+   * The slots to blame for an open slot's failed candidates. Created lazily, because most slots are filled on
+   * the first try.
+   */
   private blameAt(index: number): Blame {
     return (this.blamed[index] ??= new Blame());
   }
 
-  /** Whether a candidate leaves alone what has to be changed, as another did before. */
+  /** Whether a candidate fails to change a key that is known to need changing here. */
   private isRefuted(entry: number, index: number): boolean {
     const { candidates } = this;
     const keys = this.refuted[index];
@@ -255,7 +267,7 @@ export class StoreSearch {
     return false;
   }
 
-  /** Fills an open slot with a candidate if that can be; else those that prevent it are to blame. */
+  /** Tries to fill an open slot with a candidate. On failure, blames the slots that prevent it. */
   private take(entry: number, index: number): boolean {
     const { slots, plan, replay, store } = this;
     const slot = slots.open[index] as number;
@@ -273,15 +285,15 @@ export class StoreSearch {
     const runs = isPlain
       ? replay.runOpen(plan.columns, operation, revision)
       : replay.run(plan.at(operation).input, null, revision, false, -1) && replay.changed;
-    const isHeard = runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
-    if (isHeard && (isPlain || this.couldReadPast(operation, slot))) {
+    const matchesWatches = runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
+    if (matchesWatches && (isPlain || this.couldReadPast(operation, slot))) {
       this.fills[operation] = index;
       this.makers[slot] = operation;
       this.spend(operation, slot, 1);
       return true;
     }
     store.rollBack(this.marks[index] as number);
-    // What a plain one changes, if anything, is the same whatever was before.
+    // If a plain operation changes anything, its change does not depend on earlier slots.
     if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
     return false;
   }
@@ -291,7 +303,7 @@ export class StoreSearch {
     return false;
   }
 
-  /** A txn whose reads of older revisions had been compacted has no effect. */
+  /** A txn that reads a compacted revision fails and has no effect. */
   private couldReadPast(operation: number, slot: number): boolean {
     const { oldestRead } = this.replay;
     return oldestRead === Infinity || this.compactions.allow(operation, slot, oldestRead);
@@ -312,7 +324,7 @@ export class StoreSearch {
     this.makers[slot] = -1;
   }
 
-  /** Whether as many changes of the operation's keys as versions allow are used up by others. */
+  /** Whether other slots already used all the changes that versions allow for one of the operation's keys. */
   private isSpent(operation: number, slot: number, index: number): boolean {
     const candidates = this.candidates as CandidateOrder['candidates'];
     const { facts } = candidates;
@@ -339,7 +351,9 @@ export class StoreSearch {
     }
   }
 
-  /** A member of the class that fills no slot. If there is none those it is used for are to blame. */
+  /**
+   * Returns an unused member of the class. If there is none, blames the slots that use them and returns -1.
+   */
   private freeMember(number: number, slot: number, index: number): number {
     const { candidates, fills } = this;
     const members = candidates?.classes[number]?.members ?? [];
@@ -348,7 +362,7 @@ export class StoreSearch {
     for (let at = this.firstFree[number] as number; at < members.length; at++) {
       const member = members[at] as number;
       if ((candidates?.lowest[member] as number) > slot) break;
-      // One that another slot can't do without is not free.
+      // A member that another slot needs is not free.
       if (fills[member] === -1 && (alone || candidates?.assigned[member] !== 1)) return member;
       if (fills[member] === -1) skipped = true;
       else if (!skipped) this.firstFree[number] = at + 1;
@@ -361,7 +375,7 @@ export class StoreSearch {
     return -1;
   }
 
-  /** An open request had no effect or could not be: those that changed what it depends on are to blame. */
+  /** An open request failed or had no effect. Blames the slots that may have changed what it depends on. */
   private blameFor(input: EtcdRequest, index: number, blame: Blame): void {
     const { table } = this.plan;
     const add = (key: ByteString, rangeEnd: ByteString | undefined, whole: boolean): void =>
@@ -378,7 +392,7 @@ export class StoreSearch {
     for (const each of input.txn.failure) this.blameFor(each, index, blame);
   }
 
-  /** Adds the open slots above a revision, before index `end`, at which somebody may have touched the key. */
+  /** Blames the open slots above revision `from` and before index `end` that may have touched the key. */
   private blameBetween(key: number, from: number, end: number, blame: Blame): void {
     const { slots, candidates } = this;
     const touched = key < 0 ? 0 : (candidates?.touchedFrom[key] as number);
@@ -387,8 +401,8 @@ export class StoreSearch {
       blame.add(index, key);
   }
 
-  /** An answer is wrong: the open slots that can have to do with it are to blame. Null if none is wrong. */
-  private blameOf(wrong: WrongAnswer | null): Blame | null {
+  /** Returns the open slots that can be responsible for a mismatch, or null if there is no mismatch. */
+  private blameOf(wrong: WrongResponse | null): Blame | null {
     if (wrong === null) return null;
     this.steps++;
     const { operation, slot: s, key, from, until, text } = wrong;
@@ -412,12 +426,13 @@ export class StoreSearch {
   }
 }
 
-/** Not about one key. */
+/** Stands for a conflict that is not about a single key. */
 const anyKey = -1;
 
 /**
- * Open slots, by their index, that have to do with a contradiction. With each stands the key that all of it is about, if there is
- * one: then the contradiction stays whatever else fills the slot, as long as neither that nor what filled it touches the key.
+ * A conflict set: the indexes of the open slots involved in a conflict. Each has the key that the conflict is
+ * about, if there is just one. Refilling the slot then cannot help unless the old or the new candidate
+ * touches that key.
  */
 class Blame {
   private readonly keys = new Map<number, number>();
@@ -448,21 +463,21 @@ class Blame {
   }
 }
 
-/** An answer that is not the store's. */
-interface WrongAnswer extends Clash {
-  /** -1: a watcher's. */
+/** A response that does not match the replayed store. */
+interface WrongResponse extends Clash {
+  /** -1 for a watch event. */
   readonly operation: number;
-  /** Whose state it was compared with. */
+  /** The slot whose state it was compared with. */
   readonly slot: number;
 }
 
-/** Compares the answers of a history with the states of a replay, slot after slot. */
-class Answers {
+/** Compares a history's responses with the replayed state, slot by slot. */
+class ResponseChecker {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
   private readonly replay: Replay;
   private readonly store: ReplayStore;
-  /** By revision. */
+  /** Sorted by revision. */
   private readonly past: readonly PastRead[];
   private nextPast = 0;
 
@@ -474,16 +489,19 @@ class Answers {
     this.past = past;
   }
 
-  /** Makes the slot with the write that owns it. */
-  apply(slot: number): WrongAnswer | null {
+  /** Applies the write that claims the slot. */
+  apply(slot: number): WrongResponse | null {
     const owner = this.slots.owner[slot] as number;
     if (!this.plan.effects.has(owner)) return this.check(owner, slot, true);
     this.replay.run(this.plan.at(owner).input, null, slot + this.slots.initial, true, -1);
     return null;
   }
 
-  /** Checks those who saw a slot's state, at the time or later. `maker`: the operation that made the slot. */
-  observe(slot: number, maker: number): WrongAnswer | null {
+  /**
+   * Checks the operations that observed a slot's state, including later reads of that revision. `maker`
+   * produced the slot.
+   */
+  observe(slot: number, maker: number): WrongResponse | null {
     const { slots, plan, replay, store } = this;
     const end = slots.bucketStart[slot + 1] as number;
     if (slots.bucketStart[slot] === end) return this.readLater(slot);
@@ -494,7 +512,7 @@ class Answers {
       const each = role[i] as number;
       if (plain[i] === Plain.get) {
         const k = key[i] as number;
-        // Most often all that it tells is so.
+        // Fast path: every returned field matches.
         if (
           mod[i] === store.mod[k] &&
           version[i] === store.version[k] &&
@@ -521,7 +539,7 @@ class Answers {
     return this.readLater(slot);
   }
 
-  private readLater(slot: number): WrongAnswer | null {
+  private readLater(slot: number): WrongResponse | null {
     const { past, replay } = this;
     if (this.nextPast === past.length) return null;
     const revision = slot + this.slots.initial;
@@ -534,7 +552,7 @@ class Answers {
     return null;
   }
 
-  /** A search goes back to a slot. */
+  /** Rewinds to a slot when the search backtracks. */
   goBack(slot: number): void {
     const { past } = this;
     const revision = slot + this.slots.initial;
@@ -543,7 +561,7 @@ class Answers {
     this.nextPast = at;
   }
 
-  private check(i: number, s: number, sure: boolean): WrongAnswer | null {
+  private check(i: number, s: number, sure: boolean): WrongResponse | null {
     const { plan, replay, slots } = this;
     const { columns } = plan;
     const key = columns.key[i] as number;
@@ -564,7 +582,7 @@ class Answers {
     if (replay.run(input, outcome.output, s + slots.initial, sure, key)) {
       if (replay.changed === sure) return null;
       const text = sure
-        ? msg('store/no-change', 'it is said to have changed the store, which it does not')
+        ? msg('store/no-change', 'it claims to have changed the store, which it does not')
         : msg('store/unexpected-change', 'it changes the store');
       return this.wrong(
         i,
@@ -580,7 +598,7 @@ class Answers {
     return this.wrong(i, s, replay.reads.clash as Clash);
   }
 
-  private revoke(i: number, s: number): WrongAnswer | null {
+  private revoke(i: number, s: number): WrongResponse | null {
     const { plan, store, replay, slots } = this;
     const { input } = plan.at(i);
     const lease = input.kind === 'lease_revoke' ? plan.leases.find(input.lease_revoke.ID) : -1;
@@ -608,17 +626,17 @@ class Answers {
       );
       return this.wrong(i, s, about(text));
     }
-    // It may have been granted at this very revision.
+    // The lease may have been granted at this same revision.
     replay.run(input, null, revision + 1, true, -1);
     return null;
   }
 
-  private wrong(operation: number, slot: number, clash: Clash): WrongAnswer {
+  private wrong(operation: number, slot: number, clash: Clash): WrongResponse {
     return { ...clash, operation, slot };
   }
 }
 
-/** About no key in particular. */
+/** Builds a mismatch that is not about a single key. */
 function about(text: StructuredMessage): Clash {
   return { key: -1, from: 0, until: Infinity, text };
 }

@@ -1,10 +1,10 @@
-/** Ascending slots per key, in columns, and cursors that walk along them. */
+/** Sorted lists of slots per key, stored in typed arrays, and cursors over them. */
 /**
- * Lists of numbers, each with a second one: slots per key, most often. They are gathered in any order of lists; all in columns, so that
- * a million of them are no load on the heap.
+ * Many lists of (value, other) pairs, usually slots per key. Entries may be added to the lists in any order.
+ * Typed arrays keep millions of entries off the GC heap.
  */
 export class Lists {
-  /** List k stands at `start[k]` up to `start[k + 1]`, once all are finished. */
+  /** After `finish`, list k occupies the indexes `start[k]` up to `start[k + 1]`. */
   start = new Int32Array(0);
   value = new Int32Array(1024);
   other = new Int32Array(1024);
@@ -19,13 +19,13 @@ export class Lists {
     this.other[at] = other;
   }
 
-  /** To be called once, behind the last `add`. Within a list the order stays. */
+  /** Call once after the last `add`. Groups the entries by list and keeps their order within each list. */
   finish(lists: number): this {
     const { list, value, other, count } = this;
     const start = new Int32Array(lists + 1);
     for (let at = 0; at < count; at++) {
-      const behind = (list[at] as number) + 1;
-      start[behind] = (start[behind] as number) + 1;
+      const nextList = (list[at] as number) + 1;
+      start[nextList] = (start[nextList] as number) + 1;
     }
     for (let k = 1; k <= lists; k++) start[k] = (start[k] as number) + (start[k - 1] as number);
     const next = start.slice();
@@ -40,7 +40,7 @@ export class Lists {
     return this;
   }
 
-  /** Puts each list in order, for lists of which only the first numbers count. */
+  /** Sorts each list's `value` entries. `other` is not reordered. */
   putInOrder(): this {
     const { start, value } = this;
     for (let k = 1; k < start.length; k++) {
@@ -65,8 +65,8 @@ export class Lists {
 }
 
 /**
- * Lists of slots per key, looked up at slots that mostly grow: a cursor per key walks along, and back after a jump back, which is
- * cheaper than to search anew.
+ * Looks up slots in per-key lists. Queries mostly increase, so moving one cursor per key is cheaper than a
+ * binary search.
  */
 export class Cursor {
   private readonly lists: Lists;
@@ -77,7 +77,7 @@ export class Cursor {
     this.place = lists.start.slice();
   }
 
-  /** Place of the key's first slot above a bound; the end of its list if there is none. */
+  /** The index of the key's first slot above a bound, or the end of its list. */
   placeAbove(key: number, bound: number): number {
     const { value, start } = this.lists;
     const [first, end] = [start[key] as number, start[key + 1] as number];
@@ -95,7 +95,10 @@ export class Cursor {
   }
 }
 
-/** Where the first of some ascending numbers, at [from, to), stands that is not below a bound; `to` if there is none. */
+/**
+ * Binary search for the first index in [from, to) whose value is at least `bound`. Returns `to` if there is
+ * none.
+ */
 export function lowerBound(ascending: ArrayLike<number>, bound: number, from: number, to: number): number {
   let [low, high] = [from, to];
   while (low < high) {

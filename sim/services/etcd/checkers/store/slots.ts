@@ -1,4 +1,7 @@
-/** Revisions by number: who made each, who saw the state that it left, and whether that agrees with real time. */
+/**
+ * Indexes a history by revision: which operation produced each one, which observed it, and whether that order
+ * respects real time.
+ */
 import type { EtcdOperation } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
 import type { PackedHistory } from './packed_history.ts';
@@ -11,7 +14,7 @@ export function returnedBefore(a: EtcdOperation, b: EtcdOperation): boolean {
   return (a.returnSequence ?? Infinity) < b.callSequence;
 }
 
-/** `a` was called behind `b`. */
+/** Whether `a` was called after `b`. */
 export function calledLater(a: EtcdOperation, b: EtcdOperation): boolean {
   return a.callNs > b.callNs || (a.callNs === b.callNs && a.callSequence > b.callSequence);
 }
@@ -24,14 +27,15 @@ export interface PairClash {
 }
 
 /**
- * A slot per revision with the write that made it, and a bucket with those who saw the state it left. Revisions are counted
- * from the initial one: slot 0 holds nothing, bucket 0 saw the empty store.
+ * Each revision has a slot with the write that produced it, and a bucket with the operations that observed
+ * the resulting state. Slots count from the initial revision: slot 0 has no write, and bucket 0 observed the
+ * empty store.
  */
 export class Slots {
   readonly initial: number;
-  /** Slots 1 to `count` are the revisions that somebody saw. */
+  /** Slots 1 to `count` reach up to the highest observed revision. */
   readonly count: number;
-  /** Operation that made each revision, -1 if nobody said so. */
+  /** The operation that produced each slot, or -1 for an open slot. */
   readonly owner: Int32Array;
   /** Operations of bucket s: `bucket[bucketStart[s]]` up to `bucketStart[s + 1]`. */
   readonly bucket: Int32Array;
@@ -41,10 +45,10 @@ export class Slots {
   private readonly openBelow: Int32Array;
   clash: PairClash | null = null;
   private readonly plan: PackedHistory;
-  /** Per slot: which of the operations behind it returned first; -1 if none did. Made on demand. */
-  private firstReturnBehind: Int32Array | null = null;
+  /** Per slot: the first operation to return among those ordered after its write, or -1. Computed lazily. */
+  private firstReturnAfter: Int32Array | null = null;
   private latest: Int32Array | null = null;
-  /** Where `lowestSlot` begins to look. */
+  /** Where `lowestSlot` starts its search. */
   private near = 1;
 
   constructor(plan: PackedHistory, initial: number) {
@@ -100,7 +104,7 @@ export class Slots {
     return bucket;
   }
 
-  /** Whether `a` had returned before `b` was called; by position. */
+  /** Whether operation `a` had returned before operation `b` was called. */
   private ended(a: number, b: number): boolean {
     const { returnNs, returnSequence, callNs, callSequence } = this.plan.columns;
     const difference = (returnNs[a] as number) - (callNs[b] as number);
@@ -116,8 +120,8 @@ export class Slots {
   }
 
   /**
-   * Walks write 1, those who saw it, write 2, ...: nobody may have returned before somebody at an earlier place was called.
-   * Those in one bucket have no order among themselves.
+   * Checks real time along write 1, bucket 1, write 2, and so on. No operation may return before one at an
+   * earlier position was called. Operations within a bucket are unordered.
    */
   walk(): void {
     const { role } = this.plan.columns;
@@ -133,7 +137,7 @@ export class Slots {
       let next = latest;
       for (let at = bucketStart[s] as number; at < end; at++) {
         const i = bucket[at] as number;
-        // What is stale may be old, but not from the future.
+        // A stale read may return an old revision, but not a future one.
         if (latest >= 0 && this.ended(i, latest)) return this.outOfTime(i, latest);
         if (role[i] !== Role.stale && (next < 0 || this.calledLater(i, next))) next = i;
       }
@@ -145,7 +149,7 @@ export class Slots {
     this.clash = { kind: 'real time', first: early, second: late };
   }
 
-  /** Whether nobody said that they made the slot's revision. */
+  /** Whether no response claims the slot's revision. */
   isOpen(slot: number): boolean {
     return slot > 0 && slot <= this.count && this.owner[slot] === -1;
   }
@@ -163,14 +167,20 @@ export class Slots {
     return this.openBelow[Math.max(0, Math.min(this.count, slot)) + 1] as number;
   }
 
-  /** Whether an operation called then can have made a revision: nobody behind it had returned before. */
+  /**
+   * Whether an operation can have produced a slot: nothing ordered after the slot had returned before its
+   * call.
+   */
   fits(operation: number, slot: number): boolean {
-    this.firstReturnBehind ??= this.returnsBehind();
-    const first = this.firstReturnBehind[slot] as number;
+    this.firstReturnAfter ??= this.firstReturnsAfter();
+    const first = this.firstReturnAfter[slot] as number;
     return first === -1 || !this.ended(first, operation);
   }
 
-  /** The lowest slot an operation fits; `fits` is monotone. Asked in the order of calls, more or less, it is near the one before. */
+  /**
+   * The lowest slot that an operation fits. `fits` is monotone and queries come roughly in call order, so
+   * this gallops from the previous result.
+   */
   lowestSlot(operation: number): number {
     let [low, high, step] = [1, this.count + 1, 64];
     const { near } = this;
@@ -190,14 +200,20 @@ export class Slots {
     return low;
   }
 
-  /** The first revision behind which an operation can stand: neither the next write nor anybody behind that had returned before. */
+  /**
+   * The first bucket in which an operation can go: nothing from the next write on had returned before its
+   * call.
+   */
   lowestBucket(operation: number): number {
     const slot = this.lowestSlot(operation);
     const write = slot > this.count ? -1 : (this.owner[slot] as number);
     return write >= 0 && this.ended(write, operation) ? slot : slot - 1;
   }
 
-  /** The last one: it had not returned before all was called that must come before that revision, or make it. */
+  /**
+   * The last bucket in which an operation can go: it did not return before the call of anything up to that
+   * revision's write.
+   */
   highestBucket(operation: number): number {
     let [low, high] = [0, this.count];
     while (low < high) {
@@ -209,7 +225,7 @@ export class Slots {
     return low;
   }
 
-  private returnsBehind(): Int32Array {
+  private firstReturnsAfter(): Int32Array {
     const { bucket, bucketStart, owner } = this;
     const first = new Int32Array(this.count + 1);
     const compacted = this.plan.unnumbered.filter((i) => this.compactedSlot(i) > 0);
@@ -232,7 +248,7 @@ export class Slots {
     return first;
   }
 
-  /** Whether `a` returned before `b`; -1: nobody. */
+  /** Whether `a` returned before `b`. True if `b` is -1. */
   private returnedFirst(a: number, b: number): boolean {
     if (b === -1) return true;
     const { returnNs, returnSequence } = this.plan.columns;
@@ -242,14 +258,14 @@ export class Slots {
     );
   }
 
-  /** A compaction that was answered came after the revision that it compacted; 0 for other operations. */
+  /** The slot that a completed compaction compacted, which it must follow. 0 for other operations. */
   private compactedSlot(i: number): number {
     const { input, outcome } = this.plan.at(i);
     if (input.kind !== 'compact' || outcome.status !== 'ok' || outcome.output.kind === 'error') return 0;
     return input.compact.revision - this.initial;
   }
 
-  /** The operation, among all at or before slot s (its write included, those who saw it not), that was called last; -1: none. */
+  /** The last-called operation up to and including the slot's write, excluding its bucket. -1 for none. */
   latestCall(slot: number): number {
     this.latest ??= this.latestCalls();
     return this.latest[slot] as number;

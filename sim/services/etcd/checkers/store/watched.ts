@@ -1,14 +1,15 @@
 /**
- * What watchers heard, as a condition for the order that the store's check looks for.
+ * Uses watch events as constraints on the order that the store check searches for.
  *
- * Where writes have no answer, several orders may explain all answers. Watches are judged by one of them, so it has to be one that explains what
- * they heard, too, if there is any:
+ * With open writes, several orders may explain all responses. Watches are checked against just one of them,
+ * so it must also explain the watch events if any order does:
  *
  *     revision   2           3        4        5
- *     maker      put(x, 1)   (open)   (open)   put(x, 5)      <- unanswered: put(w, 1), delete(w), put(y, 1), put(y, 2)
- *     w..y       put(x, 1)                     put(x, 5)      <- this watcher heard nothing of w: so y was put twice
+ *     maker      put(x, 1)   (open)   (open)   put(x, 5)   <- open: put(w), delete(w), two put(y)
+ *     w..y       put(x, 1)                     put(x, 5)   <- no event for w, so y was put twice
  *
- * Two things are held against a replay: which keys a revision changed, and in which order (`agree`); and the pairs that events showed (`reads`).
+ * A replay is checked in two ways: which keys each revision changed and in which order (`agree`), and the
+ * pairs in the events (`reads`).
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import {
@@ -24,25 +25,30 @@ import type { KeyTable } from './key_table.ts';
 import type { PastRead } from './packed_history.ts';
 import type { ReplayStore } from './replay_store.ts';
 
-/** A watch has heard all that it ever will of the revisions [from, until]. */
-interface Heard {
+/** The revisions [from, until] for which a watch has received all its events. */
+interface WatchCoverage {
   readonly request: WatchRecord['request'];
   readonly from: number;
   readonly until: number;
   readonly byRevision: ReadonlyMap<number, readonly WatchEvent[]>;
 }
 
-export class Watched {
-  private readonly watches: readonly Heard[];
+export class WatchConstraints {
+  private readonly watches: readonly WatchCoverage[];
   private readonly table: KeyTable;
 
-  /** `firstOpen`: the first revision that no answer names. What was before it is the same in every order. */
+  /**
+   * `firstOpen` is the first revision that no response claims. Earlier revisions are the same in every order.
+   */
   constructor(watches: readonly WatchRecord[], table: KeyTable, firstOpen: number) {
-    this.watches = watches.map((watch) => heardBy(watch, firstOpen));
+    this.watches = watches.map((watch) => coverageOf(watch, firstOpen));
     this.table = table;
   }
 
-  /** What events say of the state, each change once. One without the pair before says nothing of it, for that may have been compacted. */
+  /**
+   * Converts the events to reads of the state, once per change. A missing previous pair is ignored, because
+   * it may have been compacted.
+   */
   reads(): PastRead[] {
     const found = new Map<string, PastRead>();
     const add = (what: string, revision: number, key: ByteString, response: PastRead['response']): void => {
@@ -63,7 +69,7 @@ export class Watched {
     return [...found.values()];
   }
 
-  /** Whether all watchers heard of this revision as the store has just made it, from `mark` of its log on. */
+  /** Whether every watcher's events for this revision match the store's changes since `mark`. */
   agree(revision: number, store: ReplayStore, mark: number): boolean {
     const { table } = this;
     const changed = store.keysChangedSince(mark);
@@ -85,18 +91,18 @@ export class Watched {
   }
 }
 
-function heardBy({ request, responses }: WatchRecord, firstOpen: number): Heard {
+function coverageOf({ request, responses }: WatchRecord, firstOpen: number): WatchCoverage {
   const byRevision = new Map<number, WatchEvent[]>();
   let [from, until] = [startRevisionOf(request), -1];
   for (const { response } of responses) {
     const kind = watchResponseKind(response);
-    // Without a start it hears of what comes behind the revision that its creation was answered with.
+    // Without a start revision, a watch starts after the revision in its creation response.
     if (kind === 'created' && from === 0) from = response.header.revision + 1;
     if (kind === 'progress' && from > 0) until = Math.max(until, response.header.revision);
     for (const event of response.events ?? []) {
       const revision = event.kv.mod_revision;
       if (from === 0) from = revision;
-      // Behind a fragment more of the same revision may come.
+      // After a fragment, more events of the same revision may follow.
       until = Math.max(until, response.fragment ? revision - 1 : revision);
       if (revision >= firstOpen) addTo(byRevision, revision, event);
     }

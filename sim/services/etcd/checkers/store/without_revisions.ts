@@ -1,10 +1,10 @@
 /**
- * Judges the store by values alone, for histories whose answers carry no revisions (other systems, old logs). It needs a search over all orders
- * that real time allows, which only short histories can afford; where there are revisions `checkStore` does the same in one pass.
+ * Checks the store by values alone, for histories without revisions (other systems, old logs). This needs a
+ * full linearizability search, which is feasible only for short histories. With revisions, use `checkStore`.
  */
 import type { Compare, RangeRequest, RequestOp, TxnRequest } from '../../../../../core/api/kv.ts';
 import { type ByteString, compareStrings, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
-import { quoted, requestText, responseText } from '../history/call_words.ts';
+import { quoted, requestText, responseText } from '../history/call_format.ts';
 import {
   type EtcdOperation,
   type EtcdRequest,
@@ -19,12 +19,12 @@ import {
   noLease,
   type Pair,
   pairBefore,
-  type RangeAnswer,
-  type TxnAnswer,
+  type RangeResult,
+  type TxnResult,
 } from '../history/etcd_history.ts';
 import {
   type CheckOptions,
-  judgeHistory,
+  checkAgainstModel,
   type LinearizabilityReport,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
@@ -33,30 +33,30 @@ import { KeyTable } from './key_table.ts';
 import { msg } from '../../../../base/message.ts';
 
 /**
- * Judges a history of the store by values, where answers carry no revisions: keys that some operation touches together are one
- * object, the others are judged on their own. Null if it has requests that values can't judge.
+ * Checks a history without revisions. Keys that some operation touches together form one partition. Returns
+ * null if a request cannot be checked by values alone.
  */
 export function checkWholeStore(
   history: readonly EtcdOperation[],
   options: CheckOptions,
 ): LinearizabilityReport | null {
-  const judged = history.filter(
+  const relevant = history.filter(
     ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && mayWrite(input)),
   );
-  const isJudged = ({ input, outcome }: EtcdOperation): boolean =>
-    isJudgedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
-  if (!judged.every(isJudged)) return null;
-  const partOf = partsByTouch(judged);
-  // A txn that only compares is answered by one member, out of what that has (etcd: isTxnSerializable).
+  const isCheckable = ({ input, outcome }: EtcdOperation): boolean =>
+    isCheckedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
+  if (!relevant.every(isCheckable)) return null;
+  const partOf = partsByTouch(relevant);
+  // One member serves a compare-only txn from its local state (etcd: isTxnSerializable).
   const first = {
-    callNs: judged.reduce((least, { callNs }) => Math.min(least, callNs), 0),
+    callNs: relevant.reduce((least, { callNs }) => Math.min(least, callNs), 0),
     callSequence: -1,
   };
-  const timed = judged.map((each) => (isLocalRead(each.input) ? { ...each, ...first } : each));
-  return judgeHistory(timed, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
+  const timed = relevant.map((each) => (isLocalRead(each.input) ? { ...each, ...first } : each));
+  return checkAgainstModel(timed, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
 }
 
-/** By request the part that it belongs to. Parts have no key in common, and are named by their keys. */
+/** Maps each request to its partition. Partitions have disjoint keys and are named after them. */
 function partsByTouch(history: readonly EtcdOperation[]): Map<EtcdRequest, string> {
   const table = new KeyTable();
   for (const { input, outcome } of history) {
@@ -105,7 +105,7 @@ function visitRanges(
   }
 }
 
-/** Keys that are named: not the ends of ranges of many. */
+/** Visits the keys of single-key requests, skipping range bounds. */
 function visitKeys(input: EtcdRequest, visitor: (key: ByteString) => void): void {
   visitRanges(input, (key, rangeEnd) => {
     if (isOneKey(rangeEnd)) visitor(key);
@@ -123,12 +123,12 @@ interface Held {
   readonly version: number;
 }
 
-/** Keys that exist, in byte order. Never changed: every change makes another. */
+/** The existing keys in byte order. Immutable. */
 type StoreState = ReadonlyMap<ByteString, Held>;
 
-/** Whether values and versions alone can judge a request: nothing in it names a revision or a lease, or sorts. */
-export function isJudgedByValues(input: EtcdRequest): boolean {
-  // What a put keeps only revisions tell.
+/** Whether values and versions are enough to check a request: it uses no revision, lease or sort order. */
+export function isCheckedByValues(input: EtcdRequest): boolean {
+  // Checking a put with a lease, ignore_value or ignore_lease needs revisions.
   if (input.kind === 'put') return isBlindPut(input.put);
   if (input.kind === 'range') {
     const { revision = 0, serializable } = input.range;
@@ -138,16 +138,16 @@ export function isJudgedByValues(input: EtcdRequest): boolean {
   if (input.kind !== 'txn') return false;
   const { compare, success, failure } = input.txn;
   const targets = compare.every(({ target }) => target === 'VALUE' || target === 'VERSION');
-  return targets && [...success, ...failure].every(isJudgedByValues);
+  return targets && [...success, ...failure].every(isCheckedByValues);
 }
 
-/** etcd's store without its revisions: what keys hold, how often they were written, and what requests answer then. */
+/** Models etcd's store without revisions: each key's value and version. */
 const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
   initial: new Map(),
   step(state, input, output) {
     if (output !== undefined && output.kind !== input.kind) return impossible;
     const next = apply(state, input, output ?? null, state);
-    // Not knowing the answer, a request that changes nothing is the same as none.
+    // With an unknown outcome, a request that changes nothing is equivalent to one that was never applied.
     return next === null || (output === undefined && next === state) ? impossible : next;
   },
   key: (state) => JSON.stringify([...state].map(([key, { value, version }]) => [key, value, version])),
@@ -161,7 +161,10 @@ const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
         }),
 };
 
-/** The state after a request, null if the answer is wrong. `before`: the state that compares look at. */
+/**
+ * Returns the state after a request, or null if the response is wrong. Compares are evaluated against
+ * `before`.
+ */
 function apply(
   state: StoreState,
   input: EtcdRequest,
@@ -195,16 +198,16 @@ function apply(
 function applyTxn(
   state: StoreState,
   { compare: compares, success, failure }: TxnRequest,
-  answer: TxnAnswer | null,
+  result: TxnResult | null,
   before: StoreState,
 ): StoreState | null {
   const succeeded = compares.every((compare) => holdsIn(before, compare));
   const operations = succeeded ? success : failure;
-  if (answer !== null && (answer.succeeded !== succeeded || answer.responses.length !== operations.length))
+  if (result !== null && (result.succeeded !== succeeded || result.responses.length !== operations.length))
     return null;
   let next: StoreState | null = state;
   for (let at = 0; at < operations.length && next !== null; at++) {
-    const response: EtcdResponse | null = answer?.responses[at] ?? null;
+    const response: EtcdResponse | null = result?.responses[at] ?? null;
     const operation = operations[at] as RequestOp;
     const isOther = response !== null && response.kind !== operation.kind;
     next = isOther ? null : apply(next, operation, response, before);
@@ -223,7 +226,7 @@ function stateWith(state: StoreState, keys: readonly ByteString[], to: Held | nu
 function isPair(pair: Pair | null, key: ByteString, held: Held | undefined): boolean {
   if (pair === null || held === undefined) return pair === null && held === undefined;
   const sameVersion = pair.version === undefined || pair.version === held.version;
-  // Nothing that is judged here attaches leases.
+  // No request in these histories attaches a lease.
   const isFree = pair.lease === undefined || pair.lease === noLease;
   return pair.key === key && pair.value === held.value && sameVersion && isFree;
 }
@@ -234,7 +237,7 @@ function arePairs(pairs: readonly Pair[], keys: readonly ByteString[], state: St
   );
 }
 
-function isRange(state: StoreState, request: RangeRequest, { kvs, count }: RangeAnswer): boolean {
+function isRange(state: StoreState, request: RangeRequest, { kvs, count }: RangeResult): boolean {
   const found = [...state.keys()].filter((key) => inRange(key, request.key, request.range_end));
   if (count !== undefined && count !== found.length) return false;
   if (request.count_only === true) return kvs.length === 0;

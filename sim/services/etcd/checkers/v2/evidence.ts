@@ -1,13 +1,14 @@
 /**
- * What is known of the changes of a v2 store, from answers and from what watchers heard; and what that settles.
+ * Collects the known changes of a v2 store from responses and watch events, and uses them to resolve unknown
+ * outcomes.
  *
- * An event at an index that no answer names was done by an operation without an answer, or something expired. Where only one operation can
- * have done it, its outcome is known from then on, and the search for an order need not try both:
+ * An event at an index that no response claims comes from an operation without a response, or from an expiry.
+ * If only one operation can have caused it, that operation's outcome becomes known, which narrows the search:
  *
- *     client 1   set(/a, "1"): no answer
- *     a watcher  heard of set(/a, "1") of index 7            <- so it was done, at index 7, before the watcher heard of it
+ *     client 1    set(/a, "1"): no response
+ *     a watcher   received set(/a, "1") of index 7      <- so the set took effect, at index 7
  *
- * Where none can have done it, the event is an invention.
+ * If no operation can have caused it, the event is a violation.
  */
 import { nsPerSecond } from '../../../../../core/limits.ts';
 import type { TimeText } from '../../../../checkers/linearizability/report.ts';
@@ -24,10 +25,10 @@ import {
 import { msg, type StructuredMessage, type PendingMessage } from '../../../../base/message.ts';
 import type { Property } from '../../../../trace/violation.ts';
 
-interface Settled {
-  /** The operations, with what events tell of them. */
+interface ResolvedHistory {
+  /** The operations, updated with what the events reveal. */
   readonly operations: readonly V2Operation[];
-  /** By the operation that gave the node its time to live. */
+  /** Expiry events, keyed by the id of the operation that set the node's TTL. */
   readonly expired: ReadonlyMap<number, WatchedEvent>;
   readonly violations: readonly V2WatchViolation[];
 }
@@ -41,7 +42,7 @@ export function settle(
   operations: readonly V2Operation[],
   changes: KnownChanges,
   options: EvidenceOptions,
-): Settled {
+): ResolvedHistory {
   const violations: V2WatchViolation[] = [];
   const owners = resolve(operations, changes, violations, options.time);
   const expired = new Map<number, WatchedEvent>();
@@ -60,9 +61,9 @@ export function settle(
   };
 }
 
-// --- operations without an answer
+// --- operations without a response
 
-/** By index, who must have done it. */
+/** Maps each unclaimed index to the only operation that can have caused it. */
 function resolve(
   operations: readonly V2Operation[],
   changes: KnownChanges,
@@ -78,7 +79,7 @@ function resolve(
     if (operation !== null || watched === null || action === 'expire') return [];
     return [{ watched, possible: lost.filter((each) => couldBe(each, watched)) }];
   });
-  // What one event has for sure, no other can have.
+  // An operation assigned to one event is no longer a candidate for the others.
   for (let isNew = true; isNew;) {
     isNew = false;
     for (const each of open) each.possible = each.possible.filter(({ id }) => !taken.has(id));
@@ -97,7 +98,7 @@ function resolve(
       violation('truthful', watched, time, (context) =>
         msg(
           'v2/unrequested-change',
-          'watch of {client} on {key}: it heard of {event}, which nobody asked for, at {time}',
+          'watch of {client} on {key}: it received {event}, which no client requested, at {time}',
           context,
         ),
       ),
@@ -129,7 +130,7 @@ function withEvidence(
   const change = byOperation.get(operation.id);
   if (change !== undefined && change.watched !== null) {
     const { node, prevNode, atNs } = change.watched.event;
-    const output = { error: null, node: asAnswer(node), prevNode: prevNode ?? null };
+    const output = { error: null, node: toResponseNode(node), prevNode: prevNode ?? null };
     return { ...operation, returnNs: atNs, returnSequence: 1, outcome: { status: 'ok', output } };
   }
   const { outcome } = operation;
@@ -139,13 +140,13 @@ function withEvidence(
   const event = own?.operation === operation ? (own.watched?.event ?? null) : null;
   if (event === null) return operation;
   const output = { ...outcome.output, prevNode: outcome.output.prevNode ?? event.prevNode ?? null };
-  // Whoever heard of it proves that it was done by then.
+  // The event proves that the operation had taken effect by then.
   const isSooner =
     operation.returnNs !== null && event.atNs < operation.returnNs && event.atNs >= operation.callNs;
   return { ...operation, ...(isSooner ? { returnNs: event.atNs } : {}), outcome: { status: 'ok', output } };
 }
 
-function asAnswer({ key, value, dir, createdIndex, modifiedIndex }: V2NodeView): V2NodeView {
+function toResponseNode({ key, value, dir, createdIndex, modifiedIndex }: V2NodeView): V2NodeView {
   return {
     ...(key === undefined ? {} : { key }),
     ...(value === undefined ? {} : { value }),
@@ -155,9 +156,11 @@ function asAnswer({ key, value, dir, createdIndex, modifiedIndex }: V2NodeView):
   };
 }
 
-// --- what expired
+// --- expiries
 
-/** Who gave the node the time that was over, a violation, or null where nobody knows. */
+/**
+ * Returns the operation that set the expired node's TTL, a violation, or null if the operation is unknown.
+ */
 function expiry(
   change: KnownChange,
   watched: WatchedEvent,
@@ -169,7 +172,7 @@ function expiry(
   const { prevNode } = watched.event;
   const endNs = ({ callNs, input: { ttl } }: V2Operation): number =>
     ttl === undefined ? Infinity : callNs + ttl * nsPerSecond - clockErrorNs;
-  // A directory keeps its index when it is given another time.
+  // A directory keeps its index when its TTL changes.
   const index = prevNode?.dir === true ? undefined : prevNode?.modifiedIndex;
   const giver = index === undefined ? undefined : (changes.at(index)?.operation ?? owners.get(index));
   if (giver === undefined) {
@@ -186,7 +189,7 @@ function expiry(
     return violation('expiry', watched, time, (context) =>
       msg(
         'v2/unexpected-expiry',
-        'watch of {client} on {key}: it heard of {event}, but nobody gave it a time to live that was over, at {time}',
+        'watch of {client} on {key}: it received {event}, but no client gave it a time to live that had elapsed, at {time}',
         context,
       ),
     );
@@ -195,7 +198,7 @@ function expiry(
     return violation('expiry', watched, time, (context) =>
       msg(
         'v2/expiry-without-ttl',
-        'watch of {client} on {key}: it heard of {event}, but what index {index} made has no time to live, at {time}',
+        'watch of {client} on {key}: it received {event}, but the node written at index {index} has no time to live, at {time}',
         { ...context, index: index ?? null },
       ),
     );
@@ -204,7 +207,7 @@ function expiry(
     return violation('expiry', watched, time, (context) =>
       msg(
         'v2/early-expiry',
-        'watch of {client} on {key}: it heard of {event}, but what index {index} made had its time until {deadline}, at {time}',
+        'watch of {client} on {key}: it received {event}, but the node written at index {index} was to live until {deadline}, at {time}',
         { ...context, index: index ?? null, deadline: time(endNs(giver)) },
       ),
     );
@@ -239,7 +242,7 @@ function violation(
     ...what({
       client: watch.client,
       key: cleanPath(watch.key),
-      event: eventWords(event),
+      event: formatV2Event(event),
       time: time(event.atNs),
     }),
     details: [],
@@ -247,30 +250,30 @@ function violation(
   };
 }
 
-/** A change whose index somebody told: who asked for it by the answer, or a watcher. */
+/** A change whose index a response or a watch event reported. */
 export interface KnownChange {
   readonly index: number;
   readonly action: V2Action;
   readonly key: string;
   readonly node: V2NodeView;
-  /** Null: nothing was there before. */
+  /** Null if there was no previous node. Undefined if unknown. */
   readonly prevNode: V2NodeView | null | undefined;
-  /** It only put off the end of its node: watchers do not hear of it. */
+  /** True if it only extended the node's TTL. Watchers are not notified of that. */
   readonly isRefresh: boolean;
-  /** Who asked for it and was answered; null: only watchers tell of it. */
+  /** The completed operation that made the change. Null if only watch events report it. */
   readonly operation: V2Operation | null;
-  /** The first that told of it, of watches only. */
+  /** The earliest watch event that reported it. */
   readonly watched: WatchedEvent | null;
 }
 
-/** All changes that were told, by their indexes. */
+/** All reported changes, by index. */
 export class KnownChanges {
   private readonly byIndex = new Map<number, KnownChange>();
   /** Ascending. */
   private readonly indexes: readonly number[];
 
   constructor(operations: readonly V2Operation[], watches: readonly V2Watch[]) {
-    for (const operation of operations) this.addAnswer(operation);
+    for (const operation of operations) this.addResponse(operation);
     for (const watch of watches) for (const event of watch.events) this.addEvent({ watch, event });
     this.indexes = [...this.byIndex.keys()].sort((a, b) => a - b);
   }
@@ -283,7 +286,7 @@ export class KnownChanges {
     return this.indexes.map((index) => this.byIndex.get(index) as KnownChange);
   }
 
-  /** The first from `from` to `to` (included) that `wanted` takes; null: none. */
+  /** The first change in [from, to] that satisfies `wanted`, or null. */
   first(from: number, to: number, wanted: (change: KnownChange) => boolean): KnownChange | null {
     let [low, high] = [0, this.indexes.length];
     while (low < high) {
@@ -298,8 +301,11 @@ export class KnownChanges {
     return null;
   }
 
-  /** Whether the node was certainly there right before an index: a change made or kept it, and all that came between are known. */
-  stood(key: string, index: number): boolean {
+  /**
+   * Whether the node certainly existed just before an index: a change wrote it, and all changes since are
+   * known.
+   */
+  existedBefore(key: string, index: number): boolean {
     for (let at = index - 1; at > 0; at--) {
       const change = this.byIndex.get(at);
       if (change === undefined) return false;
@@ -311,7 +317,7 @@ export class KnownChanges {
     return false;
   }
 
-  private addAnswer(operation: V2Operation): void {
+  private addResponse(operation: V2Operation): void {
     const { input, outcome } = operation;
     if (input.kind === 'get' || input.kind === 'expire') return;
     if (outcome.status !== 'ok' || outcome.output.error !== null) return;
@@ -323,7 +329,7 @@ export class KnownChanges {
       action: actionOf(input.kind),
       key: cleanPath(node.key ?? input.key),
       node,
-      // An answer that leaves it out says nothing.
+      // A response without `prevNode` does not prove that there was none.
       prevNode: prevNode ?? undefined,
       isRefresh: input.kind === 'refresh',
       operation,
@@ -354,13 +360,13 @@ export class KnownChanges {
   }
 }
 
-/** How watchers hear of what was asked for. */
+/** The action that watchers see for a kind of request. */
 function actionOf(kind: Exclude<V2Operation['input']['kind'], 'get'>): V2Action {
   if (kind === 'createInOrder') return 'create';
   return kind === 'refresh' ? 'update' : kind;
 }
 
-/** In which part what an event tells differs from what is known of its index; null: they agree. */
+/** Describes how an event differs from the known change at its index. Returns null if they agree. */
 export function difference(event: V2WatchEvent, known: KnownChange): StructuredMessage | string | null {
   if (event.action !== known.action) return msg('v2/action', 'a {action}', { action: known.action });
   if (cleanPath(event.node.key) !== known.key)
@@ -379,24 +385,24 @@ export function difference(event: V2WatchEvent, known: KnownChange): StructuredM
   return before === null ? null : msg('v2/previous-node', '{difference} before', { difference: before });
 }
 
-function nodeDifference(heard: V2NodeView, known: V2NodeView): string | null {
+function nodeDifference(received: V2NodeView, known: V2NodeView): string | null {
   for (const field of ['value', 'dir', 'createdIndex', 'modifiedIndex'] as const) {
-    if (heard[field] === undefined || known[field] === undefined || heard[field] === known[field]) continue;
+    if (received[field] === undefined || known[field] === undefined || received[field] === known[field]) continue;
     return `${field} ${JSON.stringify(known[field])}`;
   }
   return null;
 }
 
-export function eventWords({ action, node, index }: V2WatchEvent): StructuredMessage {
-  return words(action, node.key, node.value, index);
+export function formatV2Event({ action, node, index }: V2WatchEvent): StructuredMessage {
+  return formatChange(action, node.key, node.value, index);
 }
 
-export function changeWords({ action, key, node, index }: KnownChange): StructuredMessage {
-  return words(action, key, node.value, index);
+export function formatV2Change({ action, key, node, index }: KnownChange): StructuredMessage {
+  return formatChange(action, key, node.value, index);
 }
 
 /** `set(/a, "x") of index 7` */
-function words(action: string, key: string, value: string | undefined, index: number): StructuredMessage {
+function formatChange(action: string, key: string, value: string | undefined, index: number): StructuredMessage {
   return msg('v2/change', '{action}({key}{value}) of index {index}', {
     action,
     key,
@@ -405,21 +411,23 @@ function words(action: string, key: string, value: string | undefined, index: nu
   });
 }
 
-/** What the v2 API promises those who wait for changes (etcd: v2 API, "Waiting for a change" and "Watch from cleared event index"). */
+/**
+ * The v2 API's watch guarantees (etcd: v2 API, "Waiting for a change" and "Watch from cleared event index").
+ */
 export const v2WatchGuarantees = {
   filter: {
     id: 'v2-watch/filter',
     guarantee:
-      'A watcher hears of its key, of keys below if it asked for that, and of the end of a directory above; never of hidden keys below or of a refresh.',
+      'A watcher receives changes of its key, of keys below it if recursive, and the removal of a directory above it; never changes of hidden keys below it, or a refresh.',
   },
   notBefore: {
     id: 'v2-watch/start-index',
-    guarantee: 'A watcher hears of no change before the index that it asked for, or before it began.',
+    guarantee: 'A watcher receives no change from before its wait index, or from before it began.',
   },
   ordered: {
     id: 'v2-watch/ordered',
     guarantee:
-      'Events come in the order of their indexes, each once, and just one where no stream was asked for.',
+      'Events arrive in index order, each once, and a watch that is not a stream gets only one.',
   },
   reliable: {
     id: 'v2-watch/reliable',
@@ -429,7 +437,7 @@ export const v2WatchGuarantees = {
   truthful: {
     id: 'v2-watch/truthful',
     guarantee:
-      'An event tells what was done at its index: who asked for it, to which node, and what was there before.',
+      'An event matches the change at its index: the action, the node and the previous node.',
   },
   window: {
     id: 'v2-watch/history-window',
@@ -438,7 +446,7 @@ export const v2WatchGuarantees = {
   },
   expiry: {
     id: 'v2-watch/expiry',
-    guarantee: 'What expires had a time to live, and it was over.',
+    guarantee: 'A node expires only if it had a time to live and that has elapsed.',
   },
 } as const satisfies Record<string, Property>;
 

@@ -1,11 +1,9 @@
-/**
- * Histories of the v2 API as JSON lines: the fields of operations and of watches, and how they are judged together.
- */
+/** Reads v2 API histories (operations and watches) from JSON lines, and checks them together. */
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 import type { Outcome } from '../../../../checkers/history/operation.ts';
 import {
-  judgedBySearch,
-  type JudgedForm,
+  reportFromSearch,
+  type FormReport,
   maybeNs,
   onlyTypes,
   type RecipeForm,
@@ -70,14 +68,14 @@ const v2Form: RecipeForm = {
     }
     return {
       operations: lines.length,
-      judge: (budget) => judgedWithWatches({ operations, watches }, { ...budget, clockErrorNs, settled }),
+      check: (budget) => checkWithWatches({ operations, watches }, { ...budget, clockErrorNs, settled }),
     };
   },
 };
 
 export const v2Recipes: readonly RecipeForm[] = [v2Form];
 
-function judgedWithWatches(history: V2History, options: V2HistoryOptions): JudgedForm {
+function checkWithWatches(history: V2History, options: V2HistoryOptions): FormReport {
   const { verdict, checks, violations, store } = checkV2History(history, options);
   const ofWatches = violations.map((each) => ({
     id: v2WatchGuarantees[each.guarantee].id,
@@ -85,7 +83,7 @@ function judgedWithWatches(history: V2History, options: V2HistoryOptions): Judge
     details: each.details,
     data: { guarantee: each.guarantee, watch: each.watch, index: each.index },
   }));
-  const ofStore = judgedBySearch(store);
+  const ofStore = reportFromSearch(store);
   return { verdict, violations: [...ofStore.violations, ...ofWatches], more: ofStore.more, checks };
 }
 

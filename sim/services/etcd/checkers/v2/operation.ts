@@ -1,5 +1,6 @@
 /**
- * Operations and watches of etcd's v2 API as its clients see them. What an answer leaves out is not judged.
+ * Operations and watches of etcd's v2 API, as clients observe them. Fields that a response omits are not
+ * checked.
  */
 import type { Operation } from '../../../../checkers/history/operation.ts';
 
@@ -15,35 +16,38 @@ export const v2Kinds = [
   'delete',
 ] as const;
 
-/** `expire`: nobody asked for it; a node's time was over. */
+/** `expire` is not a client request. It models a node's TTL elapsing. */
 export type V2Kind = (typeof v2Kinds)[number] | 'expire';
 
 export interface V2Request {
   readonly kind: V2Kind;
-  /** Absolute, as `/dir/name`. Of a createInOrder the directory. */
+  /** An absolute path, such as `/dir/name`. For a createInOrder, the directory. */
   readonly key: string;
   readonly value?: string;
   readonly dir?: boolean;
-  /** A get: of all levels. A delete: with all that is below. */
+  /** For a get, lists all levels. For a delete, removes all descendants. */
   readonly recursive?: boolean;
   readonly prevValue?: string;
   readonly prevIndex?: number;
-  /** Seconds from the call on; absent: for ever. */
+  /** Seconds from the call. If absent, the node never expires. */
   readonly ttl?: number;
-  /** A get that may be answered from any earlier state (without quorum=true). */
+  /** For a get without quorum=true, which may return any earlier state. */
   readonly stale?: boolean;
-  /** Of whom the node has its expiry: an `expire` says whose, and a change that gives one gets its own number. */
+  /**
+   * The id of the operation that set the node's TTL. A change carries its own id, and an `expire` that of the
+   * change it belongs to.
+   */
   readonly owner?: number;
 }
 
-/** A node as an answer shows it. What an answer leaves out is not judged. */
+/** A node in a response. Omitted fields are not checked. */
 export interface V2NodeView {
   readonly key?: string;
   readonly value?: string;
   readonly dir?: boolean;
   readonly createdIndex?: number;
   readonly modifiedIndex?: number;
-  /** Children of a directory that was asked for, in any order. */
+  /** The children of a listed directory, in any order. */
   readonly nodes?: readonly V2NodeView[];
 }
 
@@ -65,37 +69,37 @@ export const v2Actions = [
 
 export type V2Action = (typeof v2Actions)[number];
 
-/** A change as a watcher heard of it. What it leaves out is not judged. */
+/** A change as a watcher received it. Omitted fields are not checked. */
 export interface V2WatchEvent {
-  /** The change's own: the node's modified index. */
+  /** The change's index, which is the node's modified index. */
   readonly index: number;
   readonly action: V2Action;
   readonly node: V2NodeView & { readonly key: string };
-  /** Null: told that nothing was there before. */
+  /** Null if the event reports that there was no previous node. */
   readonly prevNode?: V2NodeView | null;
   readonly atNs: number;
 }
 
-/** One GET with wait=true, from its call to the end of its answer. */
+/** One GET with wait=true, from its call to the end of its response. */
 export interface V2Watch {
   readonly id: number;
   readonly client: string;
   readonly key: string;
   readonly recursive: boolean;
   readonly stream: boolean;
-  /** 0: from the next change on. */
+  /** 0 to start at the next change. */
   readonly waitIndex: number;
   readonly callNs: number;
   /** Null: it was still open when the history ended. */
   readonly returnNs: number | null;
-  /** The store's index when the watch began or was refused (X-Etcd-Index); null: not told. */
+  /** The store's index when the watch began or was rejected (X-Etcd-Index). Null if not reported. */
   readonly etcdIndex: number | null;
   readonly events: readonly V2WatchEvent[];
-  /** etcd's code; null: it was not refused. */
+  /** etcd's error code if the watch was rejected, otherwise null. */
   readonly refused: number | null;
 }
 
-/** etcd's codes. */
+/** etcd's v2 error codes. */
 export const V2Error = {
   keyNotFound: 100,
   testFailed: 101,
@@ -124,7 +128,7 @@ export function parentOf(path: string): string {
 /** Digits of the names that a createInOrder makes. */
 const nameDigits = 20;
 
-/** The name of what a createInOrder of this index made. */
+/** The name of the node that a createInOrder creates at this index. */
 export function nameInOrder(index: number): string {
   return String(index).padStart(nameDigits, '0');
 }

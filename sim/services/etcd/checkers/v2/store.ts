@@ -1,18 +1,18 @@
 /**
- * Whether a history of etcd's v2 API has an order that explains it: `checkV2` (etcd: v2 API, atomic operations and quorum reads).
+ * Checks linearizability of etcd's v2 API (atomic operations and quorum reads). The entry point is `checkV2`.
  *
- * Every change has an index of its own, larger than all before it. That makes most orders certain:
+ * Every change has a unique, increasing index, which fixes most of the order:
  *
  *     client 1   set(/a, "1") of index 7 |---|
  *     client 2   set(/a, "2") of index 8 |---|
- *     client 3                                 get(/a) = "1" |---|      <- broken: index 8 came after 7
+ *     client 3                                 get(/a) = "1" |---|      <- violation: index 8 came after 7
  *
- * A node with a time to live brings along an operation that nobody called, `expire`: it may take the node away at any time after that.
+ * Each TTL adds a synthetic `expire` operation, which may remove the node at any time after the TTL elapses.
  */
 import { nsPerSecond } from '../../../../../core/limits.ts';
 import {
   type CheckOptions,
-  judgeHistory,
+  checkAgainstModel,
   type LinearizabilityReport,
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
@@ -34,13 +34,13 @@ import { counted } from '../../../../checkers/history/messages.ts';
 export const v2Guarantee = {
   id: 'v2/linearizability',
   guarantee:
-    'All answers are those of one order of the operations; every change has an index of its own that grows, compares see what is there, nothing expires before its time (etcd: v2 API, atomic operations and quorum reads).',
+    'All responses fit one order of the operations; every change has a unique, increasing index, compares see the current state, and nothing expires early (etcd: v2 API, atomic operations and quorum reads).',
 } as const;
 
 interface V2Options extends CheckOptions {
   /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
   readonly clockErrorNs?: number;
-  /** What is known to have expired, and when it was heard of, by the operation that gave it its time. */
+  /** Observed expiry events, keyed by the id of the operation that set the TTL. */
   readonly expired?: ReadonlyMap<number, WatchedEvent>;
 }
 
@@ -56,11 +56,11 @@ export function checkV2(
   const operations = relevant.flatMap((operation, at) =>
     withExpiry(operation, at, ++id, clockErrorNs, expired?.get(operation.id) ?? null),
   );
-  const report = judgeHistory(operations, v2Model, { ...options, guarantee: v2Guarantee });
+  const report = checkAgainstModel(operations, v2Model, { ...options, guarantee: v2Guarantee });
   if (report.verdict === 'violation' && relevant.some(isNameless))
     return undecided(
       report,
-      msg('v2/unknown-created-name', 'nobody knows the name that a createInOrder without an answer made'),
+      msg('v2/unknown-created-name', 'a createInOrder without a response left its node name unknown'),
     );
   const detail = counted(relevant.length, 'operation');
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
@@ -70,7 +70,10 @@ function isNameless({ input, outcome }: V2Operation): boolean {
   return input.kind === 'createInOrder' && outcome.status === 'unknown';
 }
 
-/** What gives a node a time to live brings along an operation that nobody called: it may take the node away after that time. */
+/**
+ * Returns the operation and, if it sets a TTL, a synthetic `expire` operation that is called when the TTL
+ * elapses.
+ */
 function withExpiry(
   operation: V2Operation,
   at: number,
@@ -87,7 +90,7 @@ function withExpiry(
   const expire: V2Operation = {
     id: expiryId,
     process: -1,
-    client: 'nobody',
+    client: 'its time to live',
     input: { kind: 'expire', key: made, owner: operation.id },
     callNs: callNs + input.ttl * nsPerSecond - clockErrorNs,
     callSequence,
@@ -98,7 +101,7 @@ function withExpiry(
 
 const neverSeen = { returnNs: null, returnSequence: null, outcome: { status: 'unknown' } } as const;
 
-/** A watcher heard of it: it was gone by then. */
+/** A watch event proves that the node had expired by the time it arrived. */
 function expiredBy({
   event: { node, prevNode, atNs },
 }: WatchedEvent): Pick<V2Operation, 'returnNs' | 'returnSequence' | 'outcome'> {
@@ -106,51 +109,51 @@ function expiredBy({
   return { returnNs: atNs, returnSequence: 1, outcome: { status: 'ok', output } };
 }
 
-/** Of the node that it made or changed, as far as anybody knows; null if it did nothing. */
+/** The path of the node that the operation wrote or may have written. Null if it failed. */
 function keyOf({ input: { kind, key }, outcome, id }: V2Operation): string | null {
   if (outcome.status !== 'ok') return kind === 'createInOrder' ? namelessPath(key, id) : key;
   return outcome.output.error === null ? (outcome.output.node?.key ?? key) : null;
 }
 
-/** Of a change whose answer nobody heard. */
+/** The index of a change without a response. */
 const unknownIndex = -1;
-const nobody = -1;
+const noOwner = -1;
 
 interface V2Node {
   /** Null for a directory. */
   readonly value: string | null;
   readonly created: number;
   readonly modified: number;
-  /** Which operation gave it its expiry; -1: it never expires. */
+  /** The id of the operation that set its TTL. -1 if it never expires. */
   readonly owner: number;
 }
 
 export interface V2State {
-  /** Of the last change whose index is known. Others than the clients may change the store in between. */
+  /** The last known index. Changes not made by the clients may use indexes in between. */
   readonly index: number;
   readonly nodes: ReadonlyMap<string, V2Node>;
-  /** Of the nodes: the sum of theirs, so that a change need not look at the others. */
+  /** The sum of the nodes' hashes, which a change can update incrementally. */
   readonly hash: number;
 }
 
 export const emptyV2: V2State = { index: 0, nodes: new Map(), hash: 0 };
 
-interface Done {
+interface AppliedEffect {
   readonly error: 0;
   readonly nodes: ReadonlyMap<string, V2Node>;
   readonly hash: number;
   readonly path: string;
   readonly node: V2Node | null;
   readonly before: V2Node | null;
-  /** A compare looked at an index that nobody knows: it may have failed as well. */
+  /** True if a compare involved an unknown index, so that it may also have failed. */
   readonly maybeRefused?: boolean;
 }
 
-type Effect = Done | { readonly error: number };
+type Effect = AppliedEffect | { readonly error: number };
 
-/** The node, or why there is none. */
+/** Returns the node, or the error code if there is none. */
 function find(nodes: ReadonlyMap<string, V2Node>, path: string): V2Node | number {
-  if (path === '/') return { value: null, created: 0, modified: 0, owner: nobody };
+  if (path === '/') return { value: null, created: 0, modified: 0, owner: noOwner };
   const node = nodes.get(path);
   if (node !== undefined) return node;
   return hasFileAbove(nodes, path) ? V2Error.notDirectory : V2Error.keyNotFound;
@@ -193,7 +196,7 @@ function make(
   nodes: ReadonlyMap<string, V2Node>,
   hash: number,
   path: string,
-  { value = '', dir = false, ttl, owner = nobody }: V2Request,
+  { value = '', dir = false, ttl, owner = noOwner }: V2Request,
   index: number,
   replaces: boolean,
 ): Effect {
@@ -205,17 +208,17 @@ function make(
   const made = new Map(nodes);
   let sum = hash;
   for (let above = parentOf(path); above !== '/' && !made.has(above); above = parentOf(above)) {
-    const directory = { value: null, created: index, modified: index, owner: nobody };
+    const directory = { value: null, created: index, modified: index, owner: noOwner };
     made.set(above, directory);
     sum = (sum + hashOf(above, directory)) | 0;
   }
-  const lasts = ttl === undefined ? nobody : owner;
+  const lasts = ttl === undefined ? noOwner : owner;
   const node: V2Node = { value: dir ? null : value, created: index, modified: index, owner: lasts };
   made.set(path, node);
   return { error: 0, nodes: made, hash: replaced(sum, path, before, node), path, node, before };
 }
 
-/** The sum of hashes when a node is another one; null: there was none, or is none. */
+/** Updates the hash sum when a node is replaced. Null stands for an absent node. */
 function replaced(sum: number, path: string, before: V2Node | null, after: V2Node | null): number {
   return (
     (sum - (before === null ? 0 : hashOf(path, before)) + (after === null ? 0 : hashOf(path, after))) | 0
@@ -244,7 +247,7 @@ function isSameV2(a: V2State, b: V2State): boolean {
   if (a.index !== b.index || a.nodes.size !== b.nodes.size) return false;
   for (const [path, node] of a.nodes) {
     const other = b.nodes.get(path);
-    // Most often they have it from the same operation.
+    // States usually share the same node object.
     if (other !== node && (other === undefined || !isSameNode(node, other))) return false;
   }
   return true;
@@ -261,15 +264,15 @@ function change(
   request: V2Request,
   index: number,
 ): Effect {
-  const { kind, value = '', ttl, owner = nobody } = request;
+  const { kind, value = '', ttl, owner = noOwner } = request;
   if (path === '/') return { error: V2Error.readOnly };
   const before = find(nodes, path);
   if (typeof before === 'number') return { error: before };
   const isDirectory = before.value === null;
   if (isDirectory && (kind === 'compareAndSwap' || value !== '')) return { error: V2Error.notFile };
   if (kind === 'compareAndSwap' && !compares(before, request)) return { error: V2Error.testFailed };
-  const lasts = ttl === undefined ? nobody : owner;
-  // A directory keeps its own index; only the answer shows the new one.
+  const lasts = ttl === undefined ? noOwner : owner;
+  // A directory keeps its index. Only the response shows the new one.
   const changed: V2Node = isDirectory
     ? { ...before, owner: lasts }
     : { ...before, value: kind === 'refresh' ? before.value : value, modified: index, owner: lasts };
@@ -319,25 +322,26 @@ function remove(nodes: ReadonlyMap<string, V2Node>, hash: number, path: string, 
 }
 
 /**
- * The whole v2 store. Indexes are witnesses: each change has one of its own, larger than all before; there may be gaps, for the members
- * keep their own affairs in the same store. Of a change without an answer the index is not known, and fits everything.
+ * Models the whole v2 store. Each change has a unique, increasing index. Gaps are allowed, because members
+ * keep their own data in the same store. A change without a response has an unknown index, which matches
+ * anything.
  */
 export const v2Model = {
   initial: emptyV2,
   part: () => 'the v2 store',
   step: (state, request, response) => {
     const isWrite = request.kind !== 'get';
-    const answered = response?.error === null ? response : null;
-    const index = isWrite ? (answered?.node?.modifiedIndex ?? unknownIndex) : state.index;
-    const name = request.kind === 'createInOrder' ? nameOf(request, answered?.node ?? null, index) : null;
+    const success = response?.error === null ? response : null;
+    const index = isWrite ? (success?.node?.modifiedIndex ?? unknownIndex) : state.index;
+    const name = request.kind === 'createInOrder' ? nameOf(request, success?.node ?? null, index) : null;
     const effect = effectOf(state, request, index, name);
     if (effect.error !== 0) {
       if (response === undefined) return impossible;
       return response.error === effect.error ? state : impossible;
     }
-    const done = effect as Done;
+    const done = effect as AppliedEffect;
     if (response?.error === V2Error.testFailed && done.maybeRefused === true) return state;
-    if (response !== undefined && (answered === null || !fits(done, answered, request))) return impossible;
+    if (response !== undefined && (success === null || !fits(done, success, request))) return impossible;
     if (!isWrite) return state;
     if (index !== unknownIndex && index <= state.index) return impossible;
     return { index: Math.max(index, state.index), nodes: done.nodes, hash: done.hash };
@@ -361,35 +365,35 @@ export const v2Model = {
 function nameOf({ key, owner }: V2Request, node: V2NodeView | null, index: number): string {
   if (index !== unknownIndex) return nameInOrder(index);
   const named = node?.key === undefined ? null : cleanPath(node.key);
-  // Without an answer nobody knows its name; a listing may show it by any.
+  // Without a response the name is unknown, so a listing may show the node under any name.
   return named === null ? `${unknownName}${owner}` : named.slice(cleanPath(key).length + 1);
 }
 
 const unknownName = '?';
 
-/** Where a createInOrder puts its node if nobody knows its name. */
+/** The placeholder path for a createInOrder whose node name is unknown. */
 function namelessPath(directory: string, owner: number): string {
   return cleanPath(`${directory}/${unknownName}${owner}`);
 }
 
-type Answered = Extract<V2Response, { readonly error: null }>;
+type SuccessfulResponse = Extract<V2Response, { readonly error: null }>;
 
 function fits(
-  { path, node, before, nodes }: Done,
-  answer: Answered,
+  { path, node, before, nodes }: AppliedEffect,
+  response: SuccessfulResponse,
   { kind, recursive }: V2Request,
 ): boolean {
   const isRemoval = node === null;
-  const shown = answer.node;
+  const shown = response.node;
   if (shown !== null) {
     if (shown.key !== undefined && cleanPath(shown.key) !== path) return false;
-    // What was removed is shown without its value, with the index of its removal.
+    // A removed node is returned without its value and with the index of its removal.
     if (isRemoval && before !== null && !sameIndex(shown.createdIndex, before.created)) return false;
     if (!isRemoval && !looksLike(shown, node)) return false;
     if (kind === 'get' && !listsRightly(shown, path, nodes, recursive === true)) return false;
   }
-  if (answer.prevNode === null) return true;
-  return before !== null && looksLike(answer.prevNode, before);
+  if (response.prevNode === null) return true;
+  return before !== null && looksLike(response.prevNode, before);
 }
 
 function looksLike({ value, dir, createdIndex, modifiedIndex }: V2NodeView, node: V2Node): boolean {
@@ -428,14 +432,14 @@ function listsRightly(
   return left.size === 0;
 }
 
-/** One of those whose name nobody knows, that looks like this child; empty if there is none. */
+/** Returns the path of a placeholder node that matches this child, or the empty string. */
 function namelessLike(child: V2NodeView, path: string, left: ReadonlyMap<string, V2Node>): string {
   const prefix = cleanPath(`${path}/${unknownName}`);
   for (const [key, node] of left) if (key.startsWith(prefix) && looksLike(child, node)) return key;
   return '';
 }
 
-// --- words
+// --- formatting
 
 function describeInput({ kind, key, value, prevValue, prevIndex, recursive, stale }: V2Request): string {
   const parts = [

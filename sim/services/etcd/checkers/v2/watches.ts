@@ -1,9 +1,9 @@
 /**
- * Whether those who waited for changes of the v2 store heard what they were promised (etcd: v2 API, "Waiting for a change"):
- * `checkV2History`, which judges watches and operations together.
+ * Checks the v2 API's watch guarantees (etcd: v2 API, "Waiting for a change"). `checkV2History` checks
+ * watches and operations together.
  *
- *     the store did              set(/a, "1") of index 7, set(/a, "2") of index 8
- *     wait for /a from index 7   heard of set(/a, "2") of index 8            <- broken: the first match is index 7
+ *     the store applied          set(/a, "1") of index 7, set(/a, "2") of index 8
+ *     wait for /a from index 7   received set(/a, "2") of index 8      <- violation: index 7 was skipped
  */
 import type { CheckOptions, LinearizabilityReport } from '../../../../checkers/linearizability/check.ts';
 import {
@@ -12,9 +12,9 @@ import {
   virtualTime,
 } from '../../../../checkers/linearizability/report.ts';
 import {
-  changeWords,
+  formatV2Change,
   difference,
-  eventWords,
+  formatV2Event,
   type KnownChange,
   KnownChanges,
   settle,
@@ -43,21 +43,21 @@ export interface V2History {
 export interface V2HistoryOptions extends CheckOptions {
   /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
   readonly clockErrorNs?: number;
-  /** Up to this index every watch that was open to the end had the time to hear; 0: not known. */
+  /** Every watch that stayed open had time to receive the changes up to this index. 0 if unknown. */
   readonly settled?: number;
 }
 
 export interface V2HistoryReport {
   readonly verdict: LinearizabilityReport['verdict'];
   readonly checks: readonly HistoryCheck[];
-  /** Of each watch the first, then what no operation explains. */
+  /** The first violation of each watch, then the events that no operation explains. */
   readonly violations: readonly V2WatchViolation[];
   readonly store: LinearizabilityReport;
 }
 
 /**
- * Judges watches against each other and against the answers, whose indexes tell what the store did and when; what is told of an index
- * that no answer names settles an operation without an answer, or an expiry. Then the store is judged by all that is known.
+ * Checks watches against each other and against the responses. Events at indexes that no response claims
+ * resolve open operations and expiries. The store is then checked with that information.
  */
 export function checkV2History(
   { operations, watches }: V2History,
@@ -104,22 +104,22 @@ function watchChecks(
   });
 }
 
-/** Events that etcd keeps for those who come late (etcd: v2 API, "the last 1000 events across all keys"). */
+/** The size of etcd's event history (etcd: v2 API, "the last 1000 events across all keys"). */
 const v2HistoryEvents = 1000;
 
 interface ReaderOptions {
-  /** Up to this index every watch that was open to the end had the time to hear; 0: not known. */
+  /** Every watch that stayed open had time to receive the changes up to this index. 0 if unknown. */
   readonly settled: number;
   readonly time: TimeText;
 }
 
-/** Reads what one watch heard, up to its first violation. */
+/** Checks one watch's events, stopping at the first violation. */
 class V2WatchReader {
   private readonly watch: V2Watch;
   private readonly key: string;
   private readonly changes: KnownChanges;
   private readonly options: ReaderOptions;
-  /** The first index of interest; 0: not known. */
+  /** The first index that the watch covers. 0 if unknown. */
   private readonly from: number;
   private last = 0;
   private repeats = 0;
@@ -137,7 +137,7 @@ class V2WatchReader {
     if (window !== null || this.watch.refused !== null) return window;
     for (const [at, event] of this.watch.events.entries()) {
       const found =
-        this.order(event, at) ?? this.shape(event, at) ?? this.truth(event) ?? this.missed(event.index - 1);
+        this.order(event, at) ?? this.shape(event, at) ?? this.checkContent(event) ?? this.missed(event.index - 1);
       if (found !== null) return found;
       this.last = event.index;
     }
@@ -168,8 +168,8 @@ class V2WatchReader {
       ...what({ watch: name, time: options.time(atNs) }),
       details: [
         ...near.map((each) =>
-          msg('v2/received-event', '  it heard of {each}, at {time}', {
-            each: eventWords(each),
+          msg('v2/received-event', '  it received {each}, at {time}', {
+            each: formatV2Event(each),
             time: options.time(each.atNs),
           }),
         ),
@@ -178,7 +178,7 @@ class V2WatchReader {
           : [
               msg('v2/store-change', '  at index {index} the store did {change}', {
                 index,
-                change: changeWords(known),
+                change: formatV2Change(known),
               }),
             ]),
       ],
@@ -186,7 +186,10 @@ class V2WatchReader {
     };
   }
 
-  /** 401 if and only if what it asked for is no longer kept. Indexes are consecutive, so the window follows from the newest. */
+  /**
+   * Checks that error 401 occurs if and only if the wait index has left the event history. Indexes are
+   * consecutive, so the newest one determines the window.
+   */
   private window(): V2WatchViolation | null {
     const { refused, waitIndex, etcdIndex, callNs, returnNs } = this.watch;
     if (refused !== null && refused !== V2Error.eventIndexCleared) return null;
@@ -195,7 +198,7 @@ class V2WatchReader {
       return this.fail('window', 0, atNs, (context) =>
         msg(
           'v2/cleared-without-index',
-          '{watch}: it was told that its index is cleared, but it asked for none, at {time}',
+          '{watch}: it got the error that its index is cleared, but it requested no index, at {time}',
           context,
         ),
       );
@@ -207,7 +210,7 @@ class V2WatchReader {
       const what: PendingMessage<'watch' | 'time'> = (context) =>
         msg(
           'v2/wrongly-cleared',
-          '{watch}: it was told that index {waitIndex} is cleared, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
+          '{watch}: it got the error that index {waitIndex} is cleared, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
           { ...context, waitIndex, etcdIndex, oldest },
         );
       return this.fail('window', waitIndex, atNs, what);
@@ -216,13 +219,16 @@ class V2WatchReader {
     const what: PendingMessage<'watch' | 'time'> = (context) =>
       msg(
         'v2/not-cleared',
-        '{watch}: it was not told that index {waitIndex} is cleared, though at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
+        '{watch}: it got no error that index {waitIndex} is cleared, though at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
         { ...context, waitIndex, etcdIndex, oldest },
       );
     return this.fail('window', waitIndex, atNs, what);
   }
 
-  /** Whether the event came out of the history: there etcd also looks at hidden keys, and takes paths for texts. */
+  /**
+   * Whether the event was served from the event history. There etcd also matches hidden keys, and compares
+   * paths as string prefixes.
+   */
   private isPast(index: number): boolean {
     const { waitIndex, etcdIndex } = this.watch;
     return waitIndex > 0 && (etcdIndex === null || index <= etcdIndex);
@@ -230,10 +236,10 @@ class V2WatchReader {
 
   private shape(event: V2WatchEvent, at: number): V2WatchViolation | null {
     const { index, atNs, node } = event;
-    const text = eventWords(event);
+    const text = formatV2Event(event);
     if (!this.concerns(event, at === 0 && this.isPast(index))) {
       return this.fail('filter', index, atNs, (context) =>
-        msg('v2/outside-range', '{watch}: it heard of {event}, which is not what it watches, at {time}', {
+        msg('v2/outside-range', '{watch}: it received {event}, which is not what it watches, at {time}', {
           ...context,
           event: text,
         }),
@@ -242,7 +248,7 @@ class V2WatchReader {
     const known = this.changes.at(index);
     if (known?.isRefresh === true && cleanPath(node.key) === known.key) {
       return this.fail('filter', index, atNs, (context) =>
-        msg('v2/refresh-event', '{watch}: it heard of {event}, which was a refresh, at {time}', {
+        msg('v2/refresh-event', '{watch}: it received {event}, which was a refresh, at {time}', {
           ...context,
           event: text,
         }),
@@ -252,7 +258,7 @@ class V2WatchReader {
     const began =
       this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ', for it began at the one before');
     return this.fail('notBefore', index, atNs, (context) =>
-      msg('v2/before-start', '{watch}: it heard of {event}, before index {index}{note}, at {time}', {
+      msg('v2/before-start', '{watch}: it received {event}, before index {index}{note}, at {time}', {
         ...context,
         event: text,
         index: this.from,
@@ -277,16 +283,16 @@ class V2WatchReader {
       return this.fail('ordered', index, atNs, (context) =>
         msg(
           'v2/extra-event',
-          '{watch}: it heard of {event} after the one event that it waited for, at {time}',
-          { ...context, event: eventWords(event) },
+          '{watch}: it received {event} after the one event that it waited for, at {time}',
+          { ...context, event: formatV2Event(event) },
         ),
       );
     }
     if (index < this.last) {
       return this.fail('ordered', index, atNs, (context) =>
-        msg('v2/out-of-order', '{watch}: it heard of {event} after index {last}, at {time}', {
+        msg('v2/out-of-order', '{watch}: it received {event} after index {last}, at {time}', {
           ...context,
-          event: eventWords(event),
+          event: formatV2Event(event),
           last: this.last,
         }),
       );
@@ -295,18 +301,19 @@ class V2WatchReader {
       this.repeats = 0;
       return null;
     }
-    // A stream on the node that goes hears of it as of one that goes, and once more as of a change at its path (as in etcd).
+    // etcd notifies a stream on a removed node twice: once for the removal, and once for the change at its
+    // path.
     this.repeats++;
     if (this.repeats === 1 && isRemoval(action) && cleanPath(node.key) === this.key) return null;
     return this.fail('ordered', index, atNs, (context) =>
-      msg('v2/duplicate-event', '{watch}: it heard of {event} twice, at {time}', {
+      msg('v2/duplicate-event', '{watch}: it received {event} twice, at {time}', {
         ...context,
-        event: eventWords(event),
+        event: formatV2Event(event),
       }),
     );
   }
 
-  private truth(event: V2WatchEvent): V2WatchViolation | null {
+  private checkContent(event: V2WatchEvent): V2WatchViolation | null {
     const { index, atNs } = event;
     const known = this.changes.at(index);
     if (known === null) return null;
@@ -314,33 +321,33 @@ class V2WatchReader {
     if (other !== null) {
       const by =
         known.operation === null
-          ? msg('v2/other-watcher', 'another watcher heard of')
-          : msg('v2/requester', 'who asked was told of');
+          ? msg('v2/other-watcher', 'another watcher received')
+          : msg('v2/requester', 'the requester received');
       return this.fail('truthful', index, atNs, (context) =>
-        msg('v2/event-mismatch', '{watch}: it heard of {event}, but {source} {other}, at {time}', {
+        msg('v2/event-mismatch', '{watch}: it received {event}, but {source} {other}, at {time}', {
           ...context,
-          event: eventWords(event),
+          event: formatV2Event(event),
           source: by,
           other,
         }),
       );
     }
-    const asked = known.operation;
-    if (asked === null || atNs >= asked.callNs) return null;
-    const called = this.options.time(asked.callNs);
+    const request = known.operation;
+    if (request === null || atNs >= request.callNs) return null;
+    const called = this.options.time(request.callNs);
     return this.fail('truthful', index, atNs, (context) =>
       msg(
         'v2/event-before-request',
-        '{watch}: it heard of {event}, which was only asked for at {called}, at {time}',
-        { ...context, event: eventWords(event), called },
+        '{watch}: it received {event}, which was only requested at {called}, at {time}',
+        { ...context, event: formatV2Event(event), called },
       ),
     );
   }
 
-  /** A change before the next event, or before the end, of which it should have heard. */
+  /** Reports a change up to index `to` that the watch should have received but did not. */
   private missed(to: number, atNs: number | null = null): V2WatchViolation | null {
     const from = Math.max(this.last + 1, this.from);
-    // Where it began is not known.
+    // The watch's start index is unknown.
     if (this.last === 0 && this.from === 0) return null;
     const left = this.changes.first(from, to, (change) => this.isWanted(change));
     if (left === null) return null;
@@ -348,15 +355,15 @@ class V2WatchReader {
     const what: PendingMessage<'watch' | 'time'> =
       next === undefined
         ? (context) =>
-            msg('v2/never-delivered', '{watch}: it never heard of {change}, at {time}', {
+            msg('v2/never-delivered', '{watch}: it never received {change}, at {time}', {
               ...context,
-              change: changeWords(left),
+              change: formatV2Change(left),
             })
         : (context) =>
-            msg('v2/skipped-change', '{watch}: it heard of {event}, but not of {change}, at {time}', {
+            msg('v2/skipped-change', '{watch}: it received {event}, but not {change}, at {time}', {
               ...context,
-              event: eventWords(next),
-              change: changeWords(left),
+              event: formatV2Event(next),
+              change: formatV2Change(left),
             });
     return this.fail('reliable', left.index, atNs ?? next?.atNs ?? this.watch.callNs, what);
   }
@@ -367,21 +374,21 @@ class V2WatchReader {
     if (path === key) return true;
     if (isBelow(path, key)) return watch.recursive && !isHiddenBelow(path, key);
     const wasDirectory = (prevNode?.dir ?? node.dir) === true;
-    return isRemoval(action) && wasDirectory && isBelow(key, path) && this.changes.stood(key, index);
+    return isRemoval(action) && wasDirectory && isBelow(key, path) && this.changes.existedBefore(key, index);
   }
 
   private atEnd(): V2WatchViolation | null {
     const { returnNs, stream, events } = this.watch;
     const [first] = events;
     if (returnNs !== null || (!stream && first !== undefined)) return null;
-    // etcd ends a stream's service with the event that it found in the history, without telling.
+    // etcd silently stops serving a stream after an event from the event history.
     if (first !== undefined && this.isPast(first.index)) return null;
     const { settled } = this.options;
     return this.missed(settled, events.at(-1)?.atNs ?? this.watch.callNs);
   }
 }
 
-/** Events this near to the one in question are shown with it. */
+/** How many indexes before and after a violation to show as context. */
 const around = 2;
 
 const removals: readonly V2Action[] = ['delete', 'compareAndDelete', 'expire'];
@@ -394,7 +401,9 @@ function isBelow(path: string, directory: string): boolean {
   return path.startsWith(directory === '/' ? '/' : `${directory}/`) && path !== directory;
 }
 
-/** Whether a name between them begins with `_`: who watches the directory does not hear of it. */
+/**
+ * Whether a path component below `directory` starts with `_`, which hides it from the directory's watchers.
+ */
 function isHiddenBelow(path: string, directory: string): boolean {
   for (let each = path; each !== directory && each !== '/'; each = parentOf(each)) {
     if (each.startsWith('_', each.lastIndexOf('/') + 1)) return true;

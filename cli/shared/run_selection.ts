@@ -1,0 +1,100 @@
+/**
+ * Turns a command's arguments into a `RunRequest`. The user names either a scenario, with flags such as
+ * `--seed`, or a trace, whose header already has those parameters.
+ */
+import { existsSync } from 'node:fs';
+import { extname } from 'node:path';
+import type { RunRequest } from '../../sim/run/run.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { type ImportedMember, importsFor } from '../data_directory/import_directory.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import type { CommandPaths } from '../../sim/api/command_lines.ts';
+import { readRunFile } from '../../sim/api/run_files.ts';
+import { namesFile } from '../../sim/api/scenario_file.ts';
+import {
+  recordedRequest,
+  recordedScenario,
+  resolveScenario,
+  type RunOverrides,
+} from '../../sim/api/run_request.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
+
+interface RunChoice extends RunOverrides {
+  readonly seed: string;
+  readonly bugs: readonly string[];
+}
+
+/** Converts flags to a run's parameters. Throws UsageError for a bug that none of the scenarios has. */
+export function runChoice(
+  { seed = 1, members, clients, duration, bug = [] }: RunFlags,
+  ...scenarios: CompleteScenario[]
+): RunChoice {
+  const known = scenarios.flatMap(({ machines }) => Object.values(machines).flatMap(({ bugs = [] }) => bugs));
+  const unknown = bug.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new UsageError(
+      `--bug: ${etcdBugNamed(unknown)} needs a scenario that has etcd() among its machines.`,
+    );
+  return {
+    seed: String(seed),
+    bugs: bug,
+    ...(members !== undefined && { members }),
+    ...(clients !== undefined && { clients }),
+    ...(duration !== undefined && { durationMs: duration }),
+  };
+}
+
+/** The run that the flags select, of the scenario with this name or path. */
+export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
+  const chosen = resolveScenario(name);
+  return { ...chosen, ...runChoice(flags, chosen.scenario) };
+}
+
+const scenarioExtensions = ['.ts', '.mts', '.js', '.mjs', '.cjs'];
+
+/** Returns the run that `name` (a scenario or a trace) and the flags select. Throws UsageError. */
+export function resolveRun(command: string, name: string, flags: RunFlags & TraceFlags): RunRequest {
+  if (!namesTrace(name)) {
+    if (flags.import !== undefined)
+      throw new UsageError(`detcd ${command}: --import applies only to a trace that \`detcd import\` recorded. Remove the flag.`);
+    return scenarioRequest(name, flags);
+  }
+  const given = runFlagNames.find((flag) => flag in flags);
+  if (given !== undefined)
+    throw new UsageError(
+      `detcd ${command}: --${given}: ${name} is a trace, which already fixes the run's parameters. Remove the flag.`,
+    );
+  const { info } = readRunFile(name);
+  return requestOf(info, name, importsFor(command, name, info.options, flags.import), flags.scenario);
+}
+
+/** Returns the scenario file and data directories as the user wrote them, for the reproduce command. */
+export function userPaths(run: string, flags: TraceFlags): CommandPaths {
+  const scenario = flags.scenario ?? (namesFile(run) && !namesTrace(run) ? run : undefined);
+  return { ...(scenario !== undefined && { scenario }), ...(flags.import && { imported: flags.import }) };
+}
+
+function namesTrace(name: string): boolean {
+  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(name))) return false;
+  return /[\\/]|\.detcd$/.test(name) || existsSync(name);
+}
+
+/**
+ * Returns the request that reproduces a trace. `imports` are the data directories that it was recorded on
+ * (see `importsFor`). `scenarioFile` is needed if the scenario is not built in. Throws UsageError if this
+ * build cannot reproduce the trace.
+ */
+export function requestOf(
+  info: RunInfo,
+  path: string,
+  imports: readonly ImportedMember[],
+  scenarioFile?: string,
+): RunRequest {
+  return {
+    ...recordedRequest(info),
+    ...recordedScenario(info, path, scenarioFile),
+    ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
+  };
+}

@@ -1,0 +1,263 @@
+/**
+ * Removes the sources of nondeterminism other than time, sockets and files:
+ *
+ * - Random numbers come from the process's random stream.
+ * - Thread pool work runs for real while virtual time is paused. The seed decides when the program gets the
+ *   result.
+ * - GC is unobservable: weak references never clear, and finalizers never run.
+ * - `os` and `v8` report fixed values.
+ * - OpenSSL's key generation and padding cannot be seeded. Such a call logs a warning, which detcd reports if
+ *   two runs then diverge.
+ */
+import crypto from 'node:crypto';
+import os from 'node:os';
+import { promisify } from 'node:util';
+import v8 from 'node:v8';
+import zlib from 'node:zlib';
+import { type Callback, current, currentOrNone, awaitRealWork, formatCallSite, replace, markActivity } from './process.ts';
+import { unseededWarning } from './protocol.ts';
+import { addressOf } from '../../world/dns.ts';
+
+function fraction(): number {
+  const random = currentOrNone()?.random;
+  return random === undefined ? 0.5 : (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
+}
+
+/** `offset` and `size` count elements. */
+function fill<Target extends ArrayBuffer | ArrayBufferView>(
+  target: Target,
+  offset = 0,
+  size?: number,
+): Target {
+  const view: ArrayBufferView & { readonly BYTES_PER_ELEMENT?: number } = ArrayBuffer.isView(target)
+    ? target
+    : new Uint8Array(target);
+  const each = view.BYTES_PER_ELEMENT ?? 1;
+  const bytes = new Uint8Array(
+    view.buffer,
+    view.byteOffset + offset * each,
+    (size ?? view.byteLength / each - offset) * each,
+  );
+  const { random } = current();
+  for (let at = 0, word = 0; at < bytes.length; at++)
+    bytes[at] = word = at % 4 === 0 ? random.below(2 ** 32) : word >>> 8;
+  return target;
+}
+
+/** RFC 9562, version 4. */
+function uuid(): string {
+  const bytes = fill(Buffer.alloc(16));
+  bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40;
+  bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80;
+  return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
+
+/**
+ * Wraps `make` so that it returns its result, or passes it to a callback if the last argument is a function.
+ */
+function syncOrCallback(make: (...args: never[]) => unknown): Callback {
+  return (...args: unknown[]) => {
+    if (typeof args.at(-1) !== 'function') return make(...(args as never[]));
+    const result = make(...(args.slice(0, -1) as never[]));
+    return current().later(() => (args.at(-1) as Callback)(null, result));
+  };
+}
+
+function installRandom(): void {
+  Math.random = fraction;
+  for (const name of ['randomBytes', 'pseudoRandomBytes'])
+    replace(crypto, name, () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
+  for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, () => syncOrCallback(fill));
+  replace(crypto, 'randomInt', (real) =>
+    syncOrCallback((...range: [number] | [number, number]) => {
+      // Call the real function only to validate the arguments.
+      real(...range);
+      const [low, high] = range.length === 1 ? [0, range[0]] : range;
+      return low + Math.floor(fraction() * (high - low));
+    }),
+  );
+  for (const holder of [crypto, crypto.webcrypto]) replace(holder, 'randomUUID', () => uuid);
+  replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
+  const keyed = ['generateKey', 'generateKeyPair', 'generatePrime'].flatMap((name) => [name, `${name}Sync`]);
+  const others = ['createECDH', 'createDiffieHellman', 'createSign', 'sign', 'publicEncrypt'];
+  for (const name of [...keyed, ...others]) warnOf(crypto, 'crypto', name);
+  for (const name of ['generateKey', 'sign']) warnOf(crypto.subtle, 'crypto.subtle', name);
+  const pair = (...args: unknown[]) =>
+    new Promise((resolve) => resolve(Reflect.apply(crypto.generateKeyPairSync, crypto, args)));
+  Object.assign(crypto.generateKeyPair, { [promisify.custom]: pair });
+}
+
+const warned = () => new Set<string>();
+
+function warnOf(holder: object, holderName: string, name: string): void {
+  replace(holder, name, (real) => (...args: unknown[]) => {
+    const process = current();
+    if (!process.own(warned).has(name))
+      process.system.send.log('warning', `${holderName}.${name}${formatCallSite()} ${unseededWarning}`);
+    process.own(warned).add(name);
+    return real.apply(holder, args);
+  });
+}
+
+function installThreadPool(): void {
+  for (const name of [
+    'pbkdf2',
+    'scrypt',
+    'hkdf',
+    'argon2',
+    'sign',
+    'verify',
+    'checkPrime',
+    'generateKey',
+    'generateKeyPair',
+    'generatePrime',
+  ]) {
+    if (!(name in crypto)) continue;
+    replace(crypto, name, (real) => (...args: unknown[]) => {
+      if (typeof args.at(-1) !== 'function') return real(...args);
+      let done: (results: unknown[]) => void;
+      const result = new Promise<unknown[]>((resolve) => (done = resolve));
+      real(...args.slice(0, -1), (...results: unknown[]) => done(results));
+      return void awaitRealWork(result).then((results) => (args.at(-1) as Callback)(...results));
+    });
+  }
+  const { subtle } = crypto;
+  for (const name of Object.keys(Object.getPrototypeOf(subtle)))
+    replace(
+      subtle,
+      name,
+      (real) =>
+        (...args: unknown[]) =>
+          awaitRealWork(real.apply(subtle, args) as Promise<unknown>),
+    );
+  for (const name of ['Gzip', 'BrotliCompress', 'BrotliDecompress', 'ZstdCompress', 'ZstdDecompress']) {
+    const sample = (Reflect.get(zlib, `create${name}`) as (() => { _handle: object }) | undefined)?.();
+    if (sample !== undefined) compressInTurns(Object.getPrototypeOf(sample._handle));
+  }
+  installWebAssembly();
+}
+
+/**
+ * Makes zlib streams work synchronously and call back at a seeded time. `handles` is the prototype of one
+ * format's native handles, whose `init` receives the completion callback.
+ */
+function compressInTurns(handles: object): void {
+  const done = Symbol('done');
+  interface Handle {
+    [done]: Callback;
+    writeSync: Callback;
+  }
+  replace(
+    handles,
+    'init',
+    (init) =>
+      function (this: Handle, ...args: unknown[]) {
+        this[done] = args.find((each) => typeof each === 'function') as Callback;
+        return init.apply(this, args);
+      },
+  );
+  replace(
+    handles,
+    'write',
+    () =>
+      function (this: Handle, ...args: unknown[]) {
+        this.writeSync(...args);
+        current().later(() => this[done]());
+      },
+  );
+}
+
+/** Node's type definitions lack WebAssembly. */
+interface WebAssemblyApi {
+  readonly Module: new (source: ArrayBuffer) => object;
+  readonly Instance: new (module: object, imports: object) => object;
+  compile(source: ArrayBuffer): Promise<object>;
+  instantiate(source: ArrayBuffer, imports: object): Promise<object>;
+}
+
+/**
+ * Compiles WebAssembly synchronously and caches it across runs. Every process that calls `fetch` loads the
+ * same HTTP parser.
+ */
+function installWebAssembly(): void {
+  const wasm = Reflect.get(globalThis, 'WebAssembly') as WebAssemblyApi;
+  const compiled = new Map<string, object>();
+  wasm.compile = async (source) => {
+    const key = crypto.hash('sha1', new Uint8Array(source));
+    if (!compiled.has(key)) compiled.set(key, new wasm.Module(source));
+    return compiled.get(key) as object;
+  };
+  wasm.instantiate = async (source, imports: object) => {
+    if (source instanceof wasm.Module) return new wasm.Instance(source, imports);
+    const module = await wasm.compile(source);
+    return { module, instance: new wasm.Instance(module, imports) };
+  };
+}
+
+class StrongRef {
+  readonly deref: () => object;
+
+  constructor(target: object) {
+    this.deref = () => target;
+  }
+}
+
+class NoFinalization {
+  readonly register = (): void => undefined;
+  readonly unregister = (): boolean => true;
+}
+
+/** Makes every machine report the same small Linux host. */
+function installMachine(): void {
+  const card = (address: string, internal: boolean) => [
+    {
+      address,
+      netmask: '255.0.0.0',
+      family: 'IPv4',
+      mac: '00:00:00:00:00:00',
+      internal,
+      cidr: `${address}/8`,
+    },
+  ];
+  const heap = Object.fromEntries(Object.keys(v8.getHeapStatistics()).map((name) => [name, 2 ** 25]));
+  Object.assign(v8, {
+    getHeapStatistics: () => ({ ...heap, heap_size_limit: 2 ** 31 }),
+    getHeapSpaceStatistics: () => [],
+  });
+  Object.assign(os, {
+    hostname: () => currentOrNone()?.name ?? '',
+    uptime: () => current().nowNs / 1e9,
+    networkInterfaces: () => ({
+      lo: card('127.0.0.1', true),
+      eth0: card(addressOf(current().spec.machine), false),
+    }),
+    cpus: () => [{ model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }],
+    userInfo: () => ({ uid: 1000, gid: 1000, username: 'node', homedir: '/home', shell: null }),
+    availableParallelism: () => 1,
+    loadavg: () => [0, 0, 0],
+    totalmem: () => 2 ** 32,
+    freemem: () => 2 ** 31,
+    tmpdir: () => '/tmp',
+    homedir: () => '/home',
+    platform: () => 'linux',
+    type: () => 'Linux',
+    release: () => '6.1.0',
+    arch: () => 'x64',
+  });
+}
+
+export function installDeterministicApis(): void {
+  installThreadPool();
+  installRandom();
+  installMachine();
+  Object.assign(globalThis, { WeakRef: StrongRef, FinalizationRegistry: NoFinalization });
+  replace(
+    MessagePort.prototype,
+    'postMessage',
+    (post) =>
+      function (this: object, ...args: unknown[]) {
+        markActivity();
+        post.apply(this, args);
+      },
+  );
+}

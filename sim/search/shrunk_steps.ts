@@ -1,0 +1,137 @@
+/** Describes a shrunk run: one line for each remaining fault and client call, in time order. */
+import { nsPerMs } from '../../core/limits.ts';
+import { timesText } from '../checkers/linearizability/report.ts';
+import { isAnnotation, formatShortTime } from '../faults/schedule.ts';
+import { finalKey } from '../run/partial_workload.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { argument, type KindName } from '../trace/kinds.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+import { formatKnobs } from '../base/format_values.ts';
+import type { ShrinkCase } from './candidates.ts';
+import { FaultRegistry } from '../faults/registry.ts';
+
+/** With more calls than this, the description shows only per-client counts. */
+const callsShownMax = 12;
+
+export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: ShrinkCase): string[] {
+  const registry = new FaultRegistry();
+  const faults = faultSchedule
+    .filter((each) => !isAnnotation(each))
+    .map((each) => ({ atNs: each.atNs, line: registry.describeTimed(each, file.info).message }));
+  const calls = [...loadCalls(file), ...watchesOpened(file)];
+  const listsCalls = calls.length <= callsShownMax;
+  const shown = listsCalls ? calls.map((call) => ({ ...call, line: formatCallLine(call) })) : [];
+  const timed = [...faults, ...shown].sort((a, b) => a.atNs - b.atNs).map(({ line }) => line);
+  const knobSettings = formatKnobs(knobs);
+  const lines = knobSettings === '' ? timed : [`throughout  ${knobSettings}`, ...timed];
+  return listsCalls ? lines : [...lines, ...countedByClient(calls)];
+}
+
+interface LoadCall {
+  readonly atNs: number;
+  readonly client: string;
+  readonly kind: string;
+  readonly description: string; }
+
+function formatCallLine({ atNs, client, description }: LoadCall): string {
+  return `at ${formatShortTime(atNs)}  ${client}: ${description}`;
+}
+
+/**
+ * What an invocation is counted as. One without a `kind` has no arguments, so its description is its name.
+ */
+function kindOf(json: string): string {
+  const { kind, description = '' } = JSON.parse(json) as { readonly kind?: string; readonly description?: string };
+  if (kind !== 'other') return kind ?? description;
+  // For `client.request`, this field holds the serialized request, which may name its own kind.
+  try {
+    const request = Object(JSON.parse(description)) as Readonly<Record<string, unknown>>;
+    return (
+      ['f', 'op', 'type', 'kind'].map((name) => request[name]).find((value) => typeof value === 'string') ??
+      'request'
+    );
+  } catch {
+    // It has a value that JSON lacks, such as a Set.
+    return 'request';
+  }
+}
+
+/** Summarizes calls per client: `throughout  c2: put 20 times, watch 3 times`. */
+function countedByClient(calls: readonly LoadCall[]): string[] {
+  const byClient = new Map<string, Map<string, number>>();
+  for (const { client, kind } of calls) {
+    const counts = byClient.get(client) ?? new Map<string, number>();
+    byClient.set(client, counts.set(kind, (counts.get(kind) ?? 0) + 1));
+  }
+  return [...byClient]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([client, counts]) => {
+      const each = [...counts]
+        .sort(([, a], [, b]) => b - a)
+        .map(([what, count]) => `${what} ${timesText(count)}`);
+      return `throughout  ${client}: ${each.join(', ')}`;
+    });
+}
+
+/** Returns the workload's calls, which end at the final availability check (the write to `finalKey`). */
+export function loadCalls(file: RunFile): readonly LoadCall[] {
+  const calls: LoadCall[] = [];
+  for (const call of clientEvents(file, 'invoke')) {
+    if (call.json.includes(`"${finalKey}"`)) break;
+    calls.push({
+      atNs: call.atNs,
+      client: call.client,
+      kind: kindOf(call.json),
+      description: formatCall(call.json),
+    });
+  }
+  return calls;
+}
+
+function watchesOpened(file: RunFile): readonly LoadCall[] {
+  const endNs = file.info.options.durationMs * nsPerMs;
+  const watches: LoadCall[] = [];
+  for (const { atNs, client, json } of clientEvents(file, 'watched')) {
+    const { kind, key, rangeEnd, startRevision } = JSON.parse(json) as WatchText;
+    if (kind !== 'opened' || atNs > endNs) continue;
+    const range = rangeEnd === undefined ? '' : `..${rangeEnd}`;
+    const from = startRevision === undefined ? '' : ` from revision ${startRevision} on`;
+    watches.push({ atNs, client, kind: 'watch', description: `watch ${key ?? ''}${range}${from}` });
+  }
+  return watches;
+}
+
+interface WatchText {
+  readonly kind?: string;
+  readonly key?: string;
+  readonly rangeEnd?: string;
+  readonly startRevision?: number;
+}
+
+function* clientEvents(
+  { trace, info }: RunFile,
+  kind: Extract<KindName, 'invoke' | 'watched'>,
+): Generator<{ readonly atNs: number; readonly client: string; readonly json: string }> {
+  const text = argument(kind, 'text');
+  for (const index of eventsOfKind(trace, kind)) {
+    const lane = info.lanes[trace.lanes[index] as number];
+    // A program's own requests are not part of the workload, so the shrinker cannot remove them.
+    if (lane?.kind !== 'client') continue;
+    const client = lane.name;
+    yield { atNs: trace.timesNs[index] as number, client, json: trace.text(index, text) };
+  }
+}
+
+/** Describes an invocation. Its JSON has either a ready description or the fields of a single-key call. */
+function formatCall(json: string): string {
+  const { description, kind, key, value, expected } = JSON.parse(json) as {
+    readonly description?: string;
+    readonly kind?: string;
+    readonly key?: string;
+    readonly value?: string;
+    readonly expected?: string | null;
+  };
+  if (description !== undefined) return description;
+  const what = value === undefined ? '' : ` = ${value}`;
+  return `${kind} ${key}${what}${expected === undefined ? '' : `, if it is ${expected ?? 'absent'}`}`;
+}

@@ -1,0 +1,370 @@
+/**
+ * What etcd's faults act on, and etcd's disk policy. The fault atlas limits the damage to the members' copies
+ * of the log. Administrative requests come directly from the simulator, like an operator's etcdctl commands.
+ */
+import type { ClientRequest } from '../../../core/api/rpcs.ts';
+import { fromText } from '../../../core/base/bytes.ts';
+import { requestId } from '../../../core/base/ids.ts';
+import { isFailpointSite } from '../../../core/server/config.ts';
+import { UsageError } from '../../base/input.ts';
+import type { DiskPolicy, Harm } from '../../faults/fault.ts';
+import { Kind } from '../../trace/kinds.ts';
+import type { DamagedMember, DiskDamage } from '../../trace/run_info.ts';
+import { Atlas, type AtlasMode, type DamageKind, isFaultless, isUnder } from '../../world/disk/faults.ts';
+import type { ClientActor } from './client_actor.ts';
+import type { InvariantViolation } from './invariants.ts';
+import { type MemberProcess, simulatorToken } from './process.ts';
+import type { Transport } from './transport.ts';
+import { adminEndpoint, Ev, type World } from './world.ts';
+import type { ClusterRequest, EtcdFaultContext, Forgery } from './faults/context.ts';
+
+export class ClusterFaultContext implements EtcdFaultContext {
+  readonly copies: LogCopies;
+  readonly clients: readonly ClientActor[];
+  private readonly world: World;
+  private readonly transport: Transport;
+  private readonly processes: readonly MemberProcess[];
+
+  constructor(
+    world: World,
+    transport: Transport,
+    processes: readonly MemberProcess[],
+    clients: readonly ClientActor[],
+  ) {
+    this.world = world;
+    this.transport = transport;
+    this.processes = processes;
+    this.clients = clients;
+    this.copies = new LogCopies(world, processes);
+  }
+
+  machine(member: number): MemberProcess {
+    const process = this.processes[member - 1];
+    if (process === undefined)
+      throw new UsageError(`${this.world.shared.nameOf(member)} is not a machine of etcd.`);
+    return process;
+  }
+
+  client(client: number): ClientActor {
+    return this.clients[client - 1] as ClientActor;
+  }
+
+  setAtlas(mode: AtlasMode): void {
+    this.copies.setMode(mode);
+  }
+
+  repeat(from: number, to: number, type: number, last: number): void {
+    this.transport.repeat(from, to, type, last);
+  }
+
+  forge(from: number, to: number, type: number, how: Forgery): void {
+    this.transport.forge(from, to, type, how);
+  }
+
+  hasFailpoint(site: string): boolean {
+    return isFailpointSite(site);
+  }
+
+  // --- requests from the simulator itself
+
+  changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void {
+    this.send(via, adminRequest(request, member), cause);
+  }
+
+  /**
+   * Proposes `count` no-op entries. As in etcd, listing the alarms goes through the log. The responses are
+   * ignored.
+   */
+  flood(member: number, count: number, cause: number): void {
+    for (let left = count; left > 0 && this.machine(member).serves; left--)
+      this.send(member, { kind: 'alarm', alarm: { action: 'GET' } }, cause, 0);
+  }
+
+  /**
+   * Sends a member a linearizable read that belongs to no client. Returns the call's number, or 0 if the
+   * member does not accept requests now.
+   */
+  sendRead(via: number, key: string): number {
+    if (!this.machine(via).serves) return 0;
+    const cause = this.world.shared.addEvent('note', `n${via} receives a linearizable read`);
+    return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
+  }
+
+  private send(via: number, request: ClientRequest, cause: number, call = this.world.admin.allocate()): number {
+    const envelope = {
+      client: adminEndpoint,
+      call: requestId(call),
+      operation: 0,
+      request,
+      token: simulatorToken,
+    };
+    this.machine(via).request(envelope, cause);
+    return call;
+  }
+}
+
+/** Builds an administrative request. A member's id and peer URL both derive from its number. */
+function adminRequest(request: ClusterRequest, member: number): ClientRequest {
+  const ID = BigInt(member);
+  const peerURLs = [fromText(`http://n${member}:2380`)];
+  switch (request) {
+    case 'addMember':
+      return { kind: 'member_add', member_add: { peerURLs } };
+    case 'addLearner':
+      return { kind: 'member_add', member_add: { peerURLs, isLearner: true } };
+    case 'removeMember':
+      return { kind: 'member_remove', member_remove: { ID } };
+    case 'promoteMember':
+      return { kind: 'member_promote', member_promote: { ID } };
+    case 'moveLeader':
+      return { kind: 'move_leader', move_leader: { targetID: ID } };
+  }
+}
+
+// --- the members' copies
+
+const logFolder = 'member/wal';
+
+/**
+ * The transient faults, which leave the copy intact once they end. A swap ends when the disks are swapped
+ * back.
+ */
+const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full', 'stall', 'swap'];
+/**
+ * The faults that may be transient. A failed write can also leave a hole in the log, which makes the rest
+ * unreadable.
+ */
+const maybeTransientFaults: readonly DamageKind[] = [...transientFaults, 'writeError'];
+
+/** The period from a member's first damage until its copy is intact again. */
+interface DamageEpisode {
+  /** The disk's `faultsHit` before this damage. */
+  readonly hitsBefore: number;
+  /** The state when the last fault ended. Null while a fault is active. */
+  end: {
+    readonly incarnation: number;
+    /** The cluster's highest commit index at that time. */
+    readonly commitIndex: number;
+  } | null;
+}
+
+/**
+ * Tracks the members' copies of the log: which machine holds whose files, which copies are damaged, and when
+ * they recover. It keeps the fault atlas up to date.
+ *
+ * A copy is intact again when all of these hold:
+ *
+ * - Its faults were transient and have ended.
+ * - If a fault took effect, the member has restarted since, and so has read its log.
+ * - The member has applied everything that was committed when the faults ended.
+ *
+ * A copy with permanent damage, or one that may have lost acknowledged entries, never recovers.
+ */
+class LogCopies implements DiskPolicy {
+  readonly mediaFolder = logFolder;
+  readonly atlas: Atlas;
+  /** When disk damage voided Raft's safety guarantees, or -1. */
+  safetyLostNs = -1;
+  /** Whether the atlas was ever in unrestricted mode. */
+  private everUnrestricted = false;
+  private readonly world: World;
+  private readonly processes: readonly MemberProcess[];
+  /** By member number: the member whose files its disk holds, or 0 after a wipe. */
+  private readonly owners: number[];
+  private readonly episodes = new Map<number, DamageEpisode>();
+  /** By member: the incarnation whose start is waiting for a stalled disk. */
+  private readonly waitingStarts = new Map<number, number>();
+
+  constructor(world: World, processes: readonly MemberProcess[]) {
+    this.world = world;
+    this.processes = processes;
+    this.owners = [0, ...processes.map(({ number }) => number)];
+    this.atlas = new Atlas(world.roster.voters, 'recoverable');
+    world.roster.onChange = (voters) => this.atlas.setVoters(voters);
+  }
+
+  private process(member: number): MemberProcess {
+    const process = this.processes[member - 1];
+    if (process === undefined)
+      throw new RangeError(`disk fault on member ${member}: there is no such member`);
+    return process;
+  }
+
+  private hasOwnDisk(member: number): boolean {
+    return this.owners[member] === member;
+  }
+
+  // --- damage
+
+  /** WAL records and snapshots have checksums. bbolt's pages do not. */
+  hasChecksums(path: string): boolean {
+    return path === logFolder || isUnder(path, logFolder) || path.endsWith('.snap');
+  }
+
+  /**
+   * Updates the atlas with the members that have recovered, then records the damage if it is allowed. The
+   * caller must inject the fault if this returns true.
+   */
+  damage({ kinds, members }: Harm): boolean {
+    this.noticeRepairs();
+    if (!this.atlas.damage(kinds, members)) return false;
+    for (const member of members) {
+      if (this.atlas.harmAt(member) === null || this.episodes.has(member)) continue;
+      this.episodes.set(member, { hitsBefore: this.process(member).disk.faultsHit, end: null });
+    }
+    if (this.atlas.safetyLost && this.safetyLostNs < 0) this.safetyLostNs = this.world.scheduler.nowNs;
+    return true;
+  }
+
+  setMode(mode: AtlasMode): void {
+    this.atlas.mode = mode;
+    if (mode === 'unrestricted') this.everUnrestricted = true;
+  }
+
+  /** Called after a disk's faults have changed. */
+  changed(member: number): void {
+    const episode = this.episodes.get(member);
+    if (episode === undefined) return;
+    const { disk, incarnation } = this.process(member);
+    const off = isFaultless(disk.faults) && !disk.stalled && this.hasOwnDisk(member);
+    const commitIndex = Math.max(...this.processes.map((process) => process.member?.commitIndex ?? 0));
+    episode.end = off ? { incarnation, commitIndex } : null;
+  }
+
+  /** Marks recovered members as repaired in the atlas, which allows new damage. */
+  private noticeRepairs(): void {
+    for (const { member, harm } of this.atlas.damaged()) {
+      const episode = this.episodes.get(member);
+      if (harm !== 'stops' || episode === undefined || !this.isIntact(member, episode)) continue;
+      this.episodes.delete(member);
+      this.atlas.repaired(member);
+    }
+  }
+
+  private isIntact(member: number, { hitsBefore, end }: DamageEpisode): boolean {
+    const { member: running, disk, incarnation } = this.process(member);
+    if (end === null || running === null || !running.ready) return false;
+    if (!this.atlas.faultsOf(member).every((kind) => maybeTransientFaults.includes(kind))) return false;
+    const startedSince = incarnation > end.incarnation;
+    return (startedSince || disk.faultsHit === hitsBefore) && running.appliedIndex >= end.commitIndex;
+  }
+
+  // --- swapped and wiped disks
+
+  swapped(one: number, two: number): void {
+    const owner = this.owners[one] as number;
+    this.owners[one] = this.owners[two] as number;
+    this.owners[two] = owner;
+    for (const member of [one, two]) this.changed(member);
+  }
+
+  areSwapped(one: number, two: number): boolean {
+    return this.owners[one] === two && this.owners[two] === one;
+  }
+
+  /** Returns the pairs of members that have each other's disks. */
+  swappedPairs(): (readonly [number, number])[] {
+    return this.processes.flatMap(({ number: one }) => {
+      const two = this.owners[one] as number;
+      return two > one && this.areSwapped(one, two) ? [[one, two] as const] : [];
+    });
+  }
+
+  wiped(member: number): void {
+    this.owners[member] = 0;
+  }
+
+  /** Whether the member's disk was replaced and has no log, so that the member would start from scratch. */
+  isWiped(member: number): boolean {
+    const { disk } = this.process(member);
+    return !this.hasOwnDisk(member) && !disk.list(logFolder).some((name) => name.endsWith('.wal'));
+  }
+
+  // --- starts on a stalled disk
+
+  /** Returns true if the disk is stalled. The start is then postponed until the disk is released. */
+  postponesStart(member: number, incarnation: number): boolean {
+    const process = this.process(member);
+    if (!process.disk.stalled || process.incarnation !== incarnation) return false;
+    this.waitingStarts.set(member, incarnation);
+    const { trace } = this.world;
+    trace.add(Kind.diskFault, member, -1, trace.string('start waits'), trace.string(''), 0, 0);
+    return true;
+  }
+
+  released(member: number): void {
+    const incarnation = this.waitingStarts.get(member);
+    if (incarnation === undefined) return;
+    this.waitingStarts.delete(member);
+    const { scheduler } = this.world;
+    scheduler.schedule(scheduler.nowNs, Ev.boot, member, 0, incarnation, null);
+  }
+
+  // --- queries for the checkers
+
+  /** Returns the members that are down with permanent damage. They are not expected to recover. */
+  lostMembers(): readonly number[] {
+    return this.processes.map(({ number }) => number).filter((member) => this.isLost(member));
+  }
+
+  /** Whether the member is down with damage that explains it. Transient faults do not count. */
+  private isLost(member: number): boolean {
+    const { isUp, booting } = this.process(member);
+    if (isUp || booting || !this.wasHit(member)) return false;
+    return !this.hasOwnDisk(member) || this.atlas.faultsOf(member).some((kind) => !transientFaults.includes(kind));
+  }
+
+  /** Whether a fault has taken effect during the member's current damage episode. */
+  private wasHit(member: number): boolean {
+    return this.process(member).disk.faultsHit > (this.episodes.get(member)?.hitsBefore ?? Infinity);
+  }
+
+  /** Whether the member may have lost acknowledged entries without being able to detect it. */
+  private hasForgotten(member: number): boolean {
+    return this.atlas.harmAt(member) === 'forgets' && this.wasHit(member);
+  }
+
+  /**
+   * Whether disk damage makes a violation expected:
+   *
+   * - After safety is lost, every violation is expected.
+   * - A member that may have lost acknowledged entries can violate its own durability. It can also panic
+   *   because its log is shorter than the leader believes (in etcd: `tocommit is out of range`).
+   * - If such a member got back an old log tail that had been replaced, a heartbeat commits that tail, as in
+   *   etcd. One disk is then enough to lose safety.
+   */
+  expects({ invariant, members }: InvariantViolation): boolean {
+    if (this.atlas.safetyLost) return true;
+    if (!members.every((member) => this.hasForgotten(member))) return false;
+    if (
+      invariant === 'stateMachineSafety' &&
+      members.some((member) => this.world.invariants.hasOldTail.has(member))
+    ) {
+      this.atlas.safetyLost = true;
+      this.safetyLostNs = this.world.scheduler.nowNs;
+    }
+    return this.atlas.safetyLost || invariant === 'durableState' || invariant === 'noPanic';
+  }
+
+  /**
+   * Whether the member's disk may have lost acknowledged entries while the other disks still preserve safety.
+   */
+  forgives(member: number): boolean {
+    return !this.atlas.safetyLost && this.hasForgotten(member);
+  }
+
+  /** Reports the damage to the members' copies, or null if there was none. */
+  damageReport(): Omit<DiskDamage, 'expected'> | null {
+    this.noticeRepairs();
+    const { atlas } = this;
+    const members = this.processes.flatMap(({ number: member }): DamagedMember[] => {
+      const faults = atlas.faultsOf(member);
+      const harm = atlas.harmAt(member);
+      const copy = harm === null ? 'repaired' : harm === 'stops' ? 'damaged' : 'forgetful';
+      return faults.length === 0 ? [] : [{ member, faults, copy }];
+    });
+    if (members.length === 0) return null;
+    const mode = this.everUnrestricted ? 'unrestricted' : 'recoverable';
+    return { mode, members, safetyLostNs: this.safetyLostNs, availabilityLost: atlas.availabilityLost };
+  }
+}

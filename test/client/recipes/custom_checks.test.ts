@@ -1,0 +1,114 @@
+import { describe, expect, it } from 'vitest';
+import { bytes } from '../../../core/client/keys.ts';
+import { done, failure } from '../../../core/client/recipes/attempt.ts';
+import { recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
+import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
+import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
+import type { Observed } from '../../../sim/run/scenario.ts';
+import { verbatim } from '../../../sim/base/message.ts';
+
+/** A scenario without faults, in which each client records three entries. */
+function quiet(over: Partial<EtcdScenario>): EtcdScenario {
+  return {
+    name: 'quiet',
+    description: 'Nothing happens.',
+    machines: { etcd: etcd({ members: 1 }) },
+    clients: 2,
+    durationMs: 3000,
+    *workload(client) {
+      for (let i = 0; i < 3; i++) {
+        yield* client.sleep(100);
+        client.note('here', i);
+      }
+    },
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(1);
+    },
+    sometimes: [],
+    ...over,
+  };
+}
+
+describe('a scenario’s custom checks', () => {
+  it('see all client records in order, and are part of the verdict', () => {
+    let seen: Observed | null = null;
+    const check: NonNullable<EtcdScenario['check']> = (observed) => {
+      seen = observed;
+      const violations = [{ ...verbatim('a client was present'), atNs: 5 }];
+      return [
+        { id: 'none', guarantee: 'no client is present', violations },
+        { id: 'all', guarantee: 'all clients are present', detail: verbatim('2 clients'), violations: [] },
+      ];
+    };
+    const { verdict } = runScenario({ scenario: quiet({ check }), seed: '1' }).info;
+    expect(verdict.passed).toBe(false);
+    const own = verdict.checks.filter(({ id }) => id === 'none' || id === 'all');
+    expect(own.map(({ status }) => status)).toEqual(['violated', 'passed']);
+    expect(verdict.violations).toMatchObject([{ id: 'none', message: 'a client was present', atNs: 5 }]);
+    const { notes, clients, woundDown } = seen as unknown as Observed;
+    expect([clients, woundDown]).toEqual([2, false]);
+    expect(notes.map(({ client, data }) => [client, data])).toEqual([
+      [1, 0],
+      [2, 0],
+      [1, 1],
+      [2, 1],
+      [1, 2],
+      [2, 2],
+    ]);
+  });
+
+  it('can define coverage goals over client records', () => {
+    const sometimes: EtcdScenario['sometimes'] = [
+      { goal: 'six notes', when: ({ notes }) => notes.length === 6 },
+      { goal: 'seven notes', when: ({ notes }) => notes.length === 7 },
+    ];
+    const { info } = runScenario({ scenario: quiet({ sometimes }), seed: '1' });
+    expect(info.sometimes.map(({ reached }) => reached)).toEqual([true, false]);
+  });
+
+  it('run after the clients finish, if windDownMs allows', () => {
+    const ends = (windDownMs: number): Observed => {
+      let seen: Observed | null = null;
+      const scenario = quiet({
+        windDownMs,
+        *workload(client) {
+          while (!client.over) yield* client.sleep(100);
+          yield* client.sleep(2000);
+          client.note('end', null);
+        },
+        check: (observed) => {
+          seen = observed;
+          return [];
+        },
+      });
+      runScenario({ scenario, seed: '1' });
+      return seen as unknown as Observed;
+    };
+    const enough = ends(5000);
+    expect([enough.woundDown, enough.notes.length]).toEqual([true, 2]);
+    expect(enough.notes.every(({ ns }) => ns > enough.healedNs)).toBe(true);
+    const short = ends(500);
+    expect([short.woundDown, short.notes.length]).toEqual([false, 0]);
+  });
+
+  it('give a replay the same verdict as the original run', () => {
+    const write: typeof lockParts.write = function* (etcd, _, value) {
+      const put = yield* etcd.put(bytes('protected'), bytes(value));
+      return put.status === 'ok'
+        ? done({ accepted: true, revision: put.response.header.revision })
+        : failure(put);
+    };
+    const durationMs = 6000;
+    const broken = { ...recipeLock, workload: lockWorkload({ ...lockParts, write }) };
+    for (const scenario of [broken, recipeConfig]) {
+      const { info } = runScenario({ scenario, seed: '1', durationMs });
+      const { faultSchedule } = info;
+      const again = runScenario({ scenario, seed: '1', durationMs, faultSchedule }).info;
+      expect(again.digest).toBe(info.digest);
+      expect(again.verdict).toEqual(info.verdict);
+      expect(again.sometimes).toEqual(info.sometimes);
+    }
+  });
+});

@@ -1,0 +1,67 @@
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { version } from '../../core/version.ts';
+import { root, sources } from './sources.ts';
+
+/**
+ * Matches a repository path in a document. NAME and leader_naps are placeholders for the reader's own files.
+ */
+const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|viz|test|tools|docs)\/[\w/.-]*\w)/g;
+
+describe('repository hygiene', () => {
+  it('core/version.ts matches package.json', () => {
+    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
+    expect(version).toBe(manifest.version);
+  });
+
+  it('there are no unfinished markers, focused tests or suppressed type errors', () => {
+    const pattern = /\bTODO\b|\bFIXME\b|\bXXX\b|not implemented|\.only\(|@ts-ignore|@ts-nocheck|\bas any\b/;
+    const found = sources(/\.(ts|mjs)$/)
+      .filter((source) => source.path !== 'test/tidy/hygiene.test.ts')
+      .flatMap((source) =>
+        source.text
+          .split('\n')
+          .map((line, index) => [line, index] as const)
+          .filter(([line]) => pattern.test(line))
+          .map(([line, index]) => `${source.path}:${index + 1}: ${line.trim()}`),
+      );
+    expect(found.join('\n')).toBe('');
+  });
+
+  it('the paths that the docs mention exist', () => {
+    const documents = [
+      'README.md',
+      'CONTRIBUTING.md',
+      ...readdirSync(join(root, 'docs'), { encoding: 'utf8', recursive: true }).map((name) => `docs/${name}`),
+    ];
+    const lost = documents
+      .filter((path) => path.endsWith('.md'))
+      .flatMap((path) =>
+        [...readFileSync(join(root, path), 'utf8').matchAll(named)]
+          .map(([, place = '']) => place)
+          .filter(
+            (place) =>
+              !/NAME|leader_naps/.test(place) &&
+              !['', '.ts', '.test.ts'].some((end) => existsSync(join(root, place + end))),
+          )
+          .map((place) => `${path}: ${place}`),
+      );
+    expect(lost.join('\n')).toBe('');
+  });
+
+  it('no compiler output is among the sources', () => {
+    expect(sources(/\.(js|map)$|(?<!seedrandom)\.d\.ts$/).map((source) => source.path)).toEqual([]);
+  });
+
+  it('the sources and the lock file contain no machine path or registry host', () => {
+    const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
+    expect(lock).not.toMatch(/"resolved":/);
+    const found = sources(/\.(ts|mjs)$/).filter(
+      (source) =>
+        source.path !== 'test/tidy/hygiene.test.ts' &&
+        /\/(?:home|root|work)\/\w|registry\.npmjs/.test(source.text),
+    );
+    expect(found.map((source) => source.path).join('\n')).toBe('');
+  });
+});

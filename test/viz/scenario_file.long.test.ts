@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { runScenario } from '../../sim/run/run.ts';
+import { pack } from '../../viz/live/run_link.ts';
+import { registerLoads } from '../../viz/live/scenario_file.ts';
+import { known, savedRun } from './scenario_file.ts';
+
+describe('every exportable scenario round-trips through a saved test', () => {
+  it.each(Object.keys(registerLoads))('%s', (name) => {
+    const saved = savedRun(name, '2', 6000);
+    if (saved === null) return;
+    expect(saved.again.faultSchedule).toEqual(saved.original.faultSchedule);
+    expect(saved.again.digest).toBe(saved.original.digest);
+  });
+});
+
+describe('a link', () => {
+  it('fits 50 faults from a scenario\u2019s nemesis', async () => {
+    const { info } = runScenario({ scenario: known('uneven-links'), seed: '1', durationMs: 12_000 });
+    const faultSchedule = info.faultSchedule.slice(0, 50);
+    expect(faultSchedule.length).toBe(50);
+    // This is the catalogue's longest encoding, because every network link has its own settings.
+    expect((await pack({ faultSchedule })).length).toBeLessThan(1300);
+  });
+});

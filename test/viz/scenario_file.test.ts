@@ -1,0 +1,127 @@
+import { runInThisContext } from 'node:vm';
+import { describe, expect, it } from 'vitest';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { literal, scenarioFile, nemesisLine, testFile } from '../../viz/live/scenario_file.ts';
+import { entryOf } from '../../viz/worker/requests.ts';
+import { known, savedRun, scenarioIn } from './scenario_file.ts';
+
+const calm = entryOf(known('calm-days'));
+
+function infoWith(faultSchedule: readonly ScheduledFault[]): RunInfo {
+  return runScenario({ scenario: known('calm-days'), seed: '4', durationMs: 1200, faultSchedule }).info;
+}
+
+describe('a run that is saved as a test', () => {
+  it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', (name) => {
+    const saved = savedRun(name, '3', 1500);
+    expect(saved?.original.faultSchedule.length).toBeGreaterThan(0);
+    expect(saved?.again.faultSchedule).toEqual(saved?.original.faultSchedule);
+    expect(saved?.again.digest).toBe(saved?.original.digest);
+  });
+
+  it('writes the fault schedule as nemesis calls', () => {
+    const info = infoWith([
+      { atNs: 800_500_000, kind: 'crash', member: 2, mode: 'drop' },
+      { atNs: 800_500_000, kind: 'note', text: "n2 isn't there" },
+      { atNs: 1_100_000_000, kind: 'restart', member: 2 },
+    ]);
+    const saved = scenarioFile(info, calm, 'Crash n2!');
+    if (saved.kind === 'none') throw new Error(saved.why);
+    expect(saved.name).toBe('calm-days-4-crash-n2.ts');
+    expect(saved.text).toContain(`  *nemesis(nemesis) {
+    yield* nemesis.sleep(800.5);
+    nemesis.crash(2, 'drop');
+    nemesis.note('n2 isn\\'t there');
+    yield* nemesis.sleep(299.5);
+    nemesis.restart(2);
+  },`);
+    expect(saved.text).toContain('npx detcd run ./calm-days-4-crash-n2.ts --seed 4');
+    // A different scenario name changes the random values, but not the fault schedule.
+    const own = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
+    expect(own.scenario).toBe('calm-days-4-crash-n2');
+    expect(own.faultSchedule).toEqual(info.faultSchedule);
+  });
+
+  it('includes manual client requests, even for a scenario without a workload', () => {
+    const scenario = findScenario('empty-cluster');
+    if (scenario === undefined) throw new Error('no empty cluster');
+    const faultSchedule: readonly ScheduledFault[] = [
+      { atNs: 1_500_000_000, kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: "it's" } },
+      { atNs: 1_600_000_000, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 2 } },
+    ];
+    const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, faultSchedule });
+    const saved = testFile(info, entryOf(scenario), 'by hand');
+    if (saved.kind === 'none') throw new Error(saved.why);
+    expect(saved.text).toContain("nemesis.call(1, { kind: 'put', key: 'a', value: 'it\\'s' });");
+    expect(saved.text).toContain('  *workload() {},');
+    const again = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
+    expect(again.faultSchedule).toEqual(info.faultSchedule);
+    expect(again.digest).toBe(info.digest);
+  });
+
+  it('is refused with a reason if the run cannot be exported', () => {
+    const info = infoWith([]);
+    const why = (changed: RunInfo): string => {
+      const saved = testFile(changed, calm, 'x');
+      return saved.kind === 'none' ? saved.why : '';
+    };
+    expect(why(info)).toBe('');
+    expect(why({ ...info, scenario: 'recipe-lock' })).toMatch(/the workload of recipe-lock cannot be exported/);
+    const rot = { atNs: 1, kind: 'diskRot', member: 1, file: 'a', bits: [1] } as const;
+    expect(why({ ...info, faultSchedule: [rot] })).toMatch(/the fault diskRot has no nemesis method/);
+    expect(why({ ...info, options: { ...info.options, load: [{ client: 1, operations: [] }] } })).toMatch(
+      /a shrunk workload cannot be exported/,
+    );
+  });
+});
+
+describe('generated nemesis calls', () => {
+  const lines: readonly (readonly [string, ScheduledFault])[] = [
+    [
+      `nemesis.hold([1], [2, 3], ['MsgApp']);`,
+      { atNs: 1, kind: 'hold', from: [1], to: [2, 3], only: ['MsgApp'] },
+    ],
+    [`nemesis.partitionOneWay([1], [4]);`, { atNs: 1, kind: 'partition', from: [1], to: [4] }],
+    [
+      `nemesis.letThrough([1], [2], { how: 'lost' });`,
+      { atNs: 1, kind: 'letThrough', from: [1], to: [2], how: 'lost' },
+    ],
+    [
+      `nemesis.link([1], [2], { lossPer10k: 3000, delayMinMs: 0.25 });`,
+      { atNs: 1, kind: 'link', from: [1], to: [2], settings: { lossPer10k: 3000, delayMinNs: 250_000 } },
+    ],
+    [
+      `nemesis.slowDisk(2, { syncMinMs: 10, syncMeanMs: 10.000001 });`,
+      { atNs: 1, kind: 'disk', member: 2, syncMinNs: 10_000_000, syncMeanNs: 10_000_001, lyingSync: false },
+    ],
+    [`nemesis.clockStep(1, -10000);`, { atNs: 1, kind: 'clockStep', member: 1, byNs: -10_000_000_000 }],
+    [`nemesis.slowClient(2, false);`, { atNs: 1, kind: 'slowClient', client: 2, takeEveryMs: 0 }],
+    [
+      `nemesis.call(2, { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true });`,
+      { atNs: 1, kind: 'call', client: 2, request: { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true } },
+    ],
+    [`nemesis.flood(2, 40);`, { atNs: 1, kind: 'flood', member: 2, count: 40 }],
+    [`nemesis.sendHostile(2, 3, { first: 7 });`, { atNs: 1, kind: 'hostile', client: 2, first: 7, count: 3 }],
+    [
+      `nemesis.forge(1, 2, 'MsgApp', { last: 1, reaches: 3, percent: 100 });`,
+      { atNs: 1, kind: 'forge', from: 1, to: 2, type: 'MsgApp', last: 1, reaches: 3, percent: 100 },
+    ],
+    [
+      `nemesis.sendAdmin('moveLeader', 3, 1);`,
+      { atNs: 1, kind: 'admin', via: 1, request: 'moveLeader', member: 3 },
+    ],
+  ];
+
+  it.each(lines)('%s', (line, done) => {
+    expect(nemesisLine(done)).toBe(line);
+  });
+
+  it('quote any string', () => {
+    for (const text of [`it's`, 'a "b"', 'back\\slash', 'two\nlines', '\u2028', '`${x}`']) {
+      expect(runInThisContext(`(${literal({ text })})`)).toEqual({ text });
+    }
+  });
+});

@@ -1,0 +1,99 @@
+// Generates the API reference from the package's declaration files, and checks that it is complete.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { Application, Converter, ReflectionKind } from 'typedoc';
+
+/**
+ * Writes one Markdown page per entry point into `pages/reference`. `entries` maps each page's name to a
+ * declaration file. Returns false if TypeDoc reports anything, such as an undocumented export, an unexported
+ * type or an invalid link.
+ */
+export async function writeReference(pages, entries) {
+  const folder = join(pages, 'entries');
+  mkdirSync(folder, { recursive: true });
+  const compilerOptions = { module: 'nodenext', target: 'es2023', strict: true, types: [] };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  const entryPoints = Object.entries(entries).map(([name, types]) => {
+    const file = join(folder, `${name}.d.ts`);
+    const specifier = (path) => relative(folder, path).replaceAll('\\', '/').replace(/(\.d)?\.ts$/, '.js');
+    const lines = [
+      `/** @module ${name} */`,
+      `export * from '${specifier(types)}';`,
+      ...recipesOf(types).map(([recipe, path]) => `export { ${recipe} } from '${specifier(path)}';`),
+    ];
+    writeFileSync(file, lines.join('\n'));
+    return file;
+  });
+  const typedoc = await Application.bootstrapWithPlugins({
+    entryPoints,
+    tsconfig: join(folder, 'tsconfig.json'),
+    plugin: [import.meta.resolve('typedoc-plugin-markdown').replace('file://', '')],
+    out: join(pages, 'reference'),
+    name: 'Types',
+    router: 'module',
+    entryFileName: 'index',
+    readme: 'none',
+    disableSources: true,
+    excludePrivate: true,
+    excludeProtected: true,
+    excludeInternal: true,
+    excludeExternals: true,
+    hidePageHeader: true,
+    hideBreadcrumbs: true,
+    useCodeBlocks: true,
+    groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
+    validation: { notExported: true, notDocumented: true, invalidLink: true },
+    // `checkProperties` covers properties.
+    requiredToBeDocumented: ['Function', 'Variable', 'Class', 'Interface', 'TypeAlias', 'Enum', 'Method', 'Accessor'],
+    logLevel: 'Warn',
+  });
+  typedoc.converter.on(Converter.EVENT_END, ({ project }) => omitImplementationDetails(project));
+  const project = await typedoc.convert();
+  if (project === undefined) return false;
+  typedoc.validate(project);
+  checkProperties(project, typedoc.logger);
+  await typedoc.generateOutputs(project);
+  return !typedoc.logger.hasErrors() && !typedoc.logger.hasWarnings();
+}
+
+/**
+ * Returns the name and file of each client recipe that an entry point exports. The exports are wrappers of
+ * type `typeof original` (sim/services/etcd/recipes.ts), so the reference documents the originals.
+ */
+function recipesOf(types) {
+  const wrappers = /^export \* from '(.*\/recipes)\.ts'/m.exec(readFileSync(types, 'utf8'))?.[1];
+  if (wrappers === undefined) return [];
+  const file = join(dirname(types), `${wrappers}.d.ts`);
+  const text = readFileSync(file, 'utf8');
+  return [...text.matchAll(/^export declare const (\w+): typeof (\w+)\.\1;/gm)].map(([, name, module]) => [
+    name,
+    join(dirname(file), new RegExp(`import \\* as ${module} from '(.*)'`).exec(text)[1]),
+  ]);
+}
+
+/**
+ * Omits `this` parameters, which callers do not pass, and the names of internal base types. A type's page
+ * lists the members that it inherits, and they must be documented like its own.
+ */
+function omitImplementationDetails(project) {
+  const isPublic = (type) => type.reflection !== undefined || type.name === 'Error';
+  for (const type of project.getReflectionsByKind(ReflectionKind.ClassOrInterface)) {
+    type.extendedTypes = type.extendedTypes?.filter(isPublic);
+    type.implementedTypes = type.implementedTypes?.filter(isPublic);
+  }
+  for (const parameter of project.getReflectionsByKind(ReflectionKind.Parameter))
+    if (parameter.name === 'this') project.removeReflection(parameter);
+}
+
+/**
+ * Requires a docstring on every property of a class or interface. TypeDoc's own rule would also require one
+ * on each field of an anonymous type, such as `status` in `{ status: 'ok' }`.
+ */
+function checkProperties(project, logger) {
+  for (const property of project.getReflectionsByKind(ReflectionKind.Property)) {
+    if (!property.parent.kindOf(ReflectionKind.ClassOrInterface)) continue;
+    const signatures = property.type?.declaration?.signatures ?? [];
+    if (![property, ...signatures].some((each) => each.hasComment()))
+      logger.warn(`${property.getFriendlyFullName()} (Property) does not have any documentation`);
+  }
+}

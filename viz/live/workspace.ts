@@ -1,0 +1,331 @@
+/**
+ * Holds the loaded run, its forks and the active live run. They persist when the displayed run changes.
+ *
+ *     the run                      as loaded
+ *       crash n2 n3   from 2.1 s   a fork: identical until 2.1 s, then a different fault schedule
+ *         without     from 3.4 s   a fork of the fork
+ */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { leaderOf } from '../model/members.ts';
+import { readRunFile } from '../model/read_run_file.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { callWorker, liveScenarios, runLive } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
+import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
+import type { LiveRun } from './live_run.ts';
+import { liveDurationMs, type LiveStart } from './live_start.ts';
+import { linkMismatch, runParams, specOf, whyNotRunnable } from './run_link.ts';
+import { MessageError } from '../../sim/base/message.ts';
+
+/** A finished run and the bytes of its trace file. */
+export interface LoadedRun {
+  readonly model: RunModel;
+  readonly bytes: Uint8Array;
+}
+
+/** The application that displays the runs. */
+interface WorkspaceHost {
+  /** Replaces the displayed run. */
+  display(model: RunModel): void;
+  /** Replaces the browser's URL with these parameters. */
+  moveTo(params: URLSearchParams): void;
+}
+
+export interface ForkChoice {
+  readonly name: string;
+  readonly rest: ForkRest;
+  /** Whether the fork continues live or runs to the end immediately. */
+  readonly how: 'live' | 'end';
+}
+
+/** The active live run, and its place in the fork tree once it finishes. */
+interface ActiveLiveRun {
+  readonly live: LiveRun;
+  readonly name: string;
+  readonly atNs: number;
+  readonly parent: number;
+}
+
+/** Whether the run failed and has a fault or an injected bug that could be removed. */
+export function hasNearest({ verdict, faultSchedule, options }: RunInfo): boolean {
+  return !verdict.passed && faultSchedule.length + options.bugs.length > 0;
+}
+
+/** The longest virtual time to wait for the first leader. */
+const electionNsMax = 4_000_000_000;
+
+/** Loads the live run module on first use. */
+const openLive: typeof LiveRun.open = async (...what) =>
+  (await import('./live_run.ts')).LiveRun.open(...what);
+
+export class Workspace {
+  branches: Branches<LoadedRun> | null = null;
+  underway: ActiveLiveRun | null = null;
+  /** A warning that the displayed run differs from the one that its link was made from, or null. */
+  mismatch: string | null = null;
+  /** Whether the run came from a local file, so that the URL does not identify it. */
+  isDropped = false;
+  private readonly host: WorkspaceHost;
+  /** Counts calls of `leave`, to detect navigation during an asynchronous start. */
+  private left = 0;
+  private entries: readonly CatalogueEntry[] | null = null;
+
+  constructor(host: WorkspaceHost) {
+    this.host = host;
+  }
+
+  /** Returns the scenarios that the viewer can run, or none if it has no simulator. */
+  async catalogue(): Promise<readonly CatalogueEntry[]> {
+    if (this.entries === null) {
+      const { scenarios, unlisted } = await liveScenarios();
+      this.entries = [...scenarios, ...unlisted];
+    }
+    return this.entries;
+  }
+
+  /** Starts over with a newly loaded run, discarding earlier forks. */
+  adopt(run: LoadedRun, address: URL): void {
+    this.leave();
+    this.branches = new Branches(t`the run`, run);
+    this.mismatch = linkMismatch(address, run.model.info);
+  }
+
+  /** Closes the live run and discards all runs. */
+  leave(): void {
+    this.left++;
+    this.isDropped = false;
+    this.underway?.live.close();
+    this.underway = null;
+    this.branches = null;
+    this.mismatch = null;
+  }
+
+  /** Starts a new live run. Throws an Error with a user-facing message. */
+  async start({ spec, toNs, toLeader }: LiveStart): Promise<RunModel> {
+    this.leave();
+    const { left } = this;
+    const live = await openLive(spec, null, toNs);
+    // Wait only for etcd: other systems may never have a leader.
+    if (toLeader && live.model.members.length > 0)
+      await live.until((model) => leaderOf(model) !== null, electionNsMax);
+    // The user may have navigated away in the meantime.
+    if (left !== this.left) live.close();
+    this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
+    return live.model;
+  }
+
+  /** Returns the reason why the displayed run cannot be changed, or null if it can. */
+  async whyNot(): Promise<string | null> {
+    const names = (await this.catalogue()).map(({ name }) => name);
+    const { branches } = this;
+    if (this.underway !== null) return null;
+    if (branches === null)
+      return t`A lesson's runs cannot be changed. Continue live from the end of the lesson instead.`;
+    return whyNotRunnable(branches.shown.run.model.info, names);
+  }
+
+  /** Forks the displayed run at `atNs` and injects `actions`. Throws an Error with a user-facing message. */
+  async fork(
+    shown: RunModel,
+    atNs: number,
+    actions: readonly FaultAction[],
+    { name, rest, how }: ForkChoice,
+  ): Promise<void> {
+    const { faultSchedule, ...spec } = specOf(shown.info);
+    const endNs = (spec.options.durationMs ?? 0) * 1e6;
+    if (atNs >= endNs)
+      throw new Error(t`a fork must start before the workload ends, at ${formatShortDuration(endNs)}`);
+    await this.keepLive();
+    const durationMs = how === 'live' ? liveDurationMs : spec.options.durationMs;
+    const point: ForkPoint = { atNs: Math.max(1, Math.round(atNs)), rest, recorded: faultSchedule };
+    const options = { ...spec.options, ...(durationMs === undefined ? {} : { durationMs }) };
+    const live = await openLive({ ...spec, options }, point, 0);
+    this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
+    if (actions.length > 0) await live.act(actions);
+    if (how === 'live') {
+      this.mismatch = null;
+      this.host.display(live.model);
+    } else {
+      await live.toEnd();
+      await this.finish();
+    }
+  }
+
+  /** Finishes the live run, if any, at its current time and adds it to the fork tree. */
+  private async keepLive(): Promise<void> {
+    const { underway } = this;
+    if (underway === null) return;
+    underway.live.pause();
+    const run = await loaded(await underway.live.finish());
+    underway.live.close();
+    this.underway = null;
+    this.keep(run, underway);
+  }
+
+  private keep(run: LoadedRun, { name, atNs, parent }: Omit<ActiveLiveRun, 'live'>): void {
+    if (this.branches === null) this.branches = new Branches(name, run);
+    else this.branches.add(name, atNs, run, parent);
+  }
+
+  /** Ends the live run, checks it and shows it as a recorded run. */
+  async finish(): Promise<void> {
+    await this.keepLive();
+    if (this.branches !== null) await this.present(this.branches.shown.run);
+  }
+
+  private async present({ model }: LoadedRun): Promise<void> {
+    this.mismatch = null;
+    this.host.moveTo(await runParams(specOf(model.info), model.info));
+    this.host.display(model);
+  }
+
+  async show(branch: Branch<LoadedRun>): Promise<void> {
+    if (this.branches === null) return;
+    this.underway?.live.close();
+    this.underway = null;
+    await this.present(this.branches.show(branch.id).run);
+  }
+
+  /** Forks the displayed run without the fault at index `at`, and shows the fork. */
+  async leaveOut(at: number, name: string): Promise<void> {
+    const { branches } = this;
+    if (branches === null) return;
+    const spec = specOf(branches.shown.run.model.info);
+    const { faultSchedule, atNs } = without(spec.faultSchedule, at);
+    const bytes = await runLive({ ...spec, faultSchedule }, () => undefined);
+    const run = await loaded(bytes);
+    branches.add(name, atNs, run);
+    await this.present(run);
+  }
+
+  /**
+   * Finds the nearest passing run (see viz/worker/requests.ts) and adds it without showing it. Throws if
+   * there is none or `stop` aborts.
+   */
+  async nearestPassing(
+    nameOf: (without: number) => string,
+    progress: (runs: number, of: number) => void,
+    stop: AbortSignal,
+  ): Promise<Branch<LoadedRun>> {
+    const { branches } = this;
+    if (branches === null) throw new Error(t`There is no run.`);
+    const { shown } = branches;
+    const { info } = shown.run.model;
+    const spec = specOf(info);
+    const brokenNs = Math.min(...info.verdict.violations.map((violation) => violation.atNs));
+    const onMessage = (message: WorkerMessage): void => {
+      if (message.type === 'progress') progress(message.virtualMs, message.durationMs);
+    };
+    const response = await callWorker({ type: 'nearest', spec, brokenNs }, onMessage, stop);
+    if (response.type === 'error') throw new MessageError(response.error);
+    if (response.type !== 'nearest') throw new Error(`unexpected worker response ${response.type} to request nearest`);
+    const atNs = spec.faultSchedule[response.without]?.atNs ?? 0;
+    const added = branches.add(nameOf(response.without), atNs, await loaded(response.bytes), shown.id);
+    branches.show(shown.id);
+    return added;
+  }
+
+  /** Returns the URL parameters for the displayed run, or null if the viewer cannot reproduce it. */
+  async linkParams(): Promise<URLSearchParams | null> {
+    if ((await this.whyNot()) !== null) return null;
+    const { info } = (await this.file()).model;
+    return runParams(specOf(info), info);
+  }
+
+  /** Returns the displayed run with its trace file. For a live run, that covers the events so far. */
+  async file(): Promise<LoadedRun> {
+    if (this.underway !== null) return loaded(await this.underway.live.finish());
+    if (this.branches === null) throw new Error(t`There is no run.`);
+    return this.branches.shown.run;
+  }
+}
+
+async function loaded(bytes: Uint8Array): Promise<LoadedRun> {
+  return { bytes, model: await readRunFile(bytes, () => undefined) };
+}
+
+/** A node of the fork tree. */
+export interface Branch<Run> {
+  readonly id: number;
+  /** Unique within the tree. */
+  readonly name: string;
+  /** The parent's id, or -1 for the root. */
+  readonly parent: number;
+  /** The time of the fork, or 0 for the root. */
+  readonly atNs: number;
+  readonly run: Run;
+}
+
+/** The tree of a run and its forks. */
+export class Branches<Run> {
+  private readonly all: Branch<Run>[] = [];
+  private shownId = 0;
+
+  constructor(name: string, run: Run) {
+    this.all.push({ id: 0, name, parent: -1, atNs: 0, run });
+  }
+
+  get list(): readonly Branch<Run>[] {
+    return this.all;
+  }
+
+  get shown(): Branch<Run> {
+    return this.all[this.shownId] as Branch<Run>;
+  }
+
+  /**
+   * Adds a fork of `parent` (default: the displayed run) and selects it. A duplicate name gets a numeric
+   * suffix.
+   */
+  add(name: string, atNs: number, run: Run, parent = this.shownId): Branch<Run> {
+    const branch = { id: this.all.length, name: this.freeName(name), parent, atNs, run };
+    this.all.push(branch);
+    this.shownId = branch.id;
+    return branch;
+  }
+
+  show(id: number): Branch<Run> {
+    const branch = this.all[id];
+    if (branch === undefined) throw new RangeError(t`there is no run ${id}`);
+    this.shownId = id;
+    return branch;
+  }
+
+  parentOf({ parent }: Branch<Run>): Branch<Run> | null {
+    return this.all[parent] ?? null;
+  }
+
+  /** Returns a run's depth in the tree. The root has depth 0. */
+  depthOf(branch: Branch<Run>): number {
+    const parent = this.parentOf(branch);
+    return parent === null ? 0 : 1 + this.depthOf(parent);
+  }
+
+  /** All runs in depth-first order, with siblings in order of creation. */
+  get inTree(): readonly Branch<Run>[] {
+    const under = (id: number): Branch<Run>[] =>
+      this.all.filter(({ parent }) => parent === id).flatMap((each) => [each, ...under(each.id)]);
+    return under(-1);
+  }
+
+  private freeName(wanted: string): string {
+    const name = wanted.trim() === '' ? 'fork' : wanted.trim();
+    const taken = (text: string): boolean => this.all.some((each) => each.name === text);
+    if (!taken(name)) return name;
+    let number = 2;
+    while (taken(`${name} (${number})`)) number++;
+    return `${name} (${number})`;
+  }
+}
+
+/** Returns the schedule without the fault at index `at`, and that fault's time. */
+export function without(
+  list: readonly ScheduledFault[],
+  at: number,
+): { readonly faultSchedule: readonly ScheduledFault[]; readonly atNs: number } {
+  const left = list[at];
+  if (left === undefined) throw new RangeError(t`the schedule has no fault ${at}`);
+  return { faultSchedule: list.toSpliced(at, 1), atNs: left.atNs };
+}

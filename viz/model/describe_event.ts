@@ -1,0 +1,255 @@
+/** Formats events and their arguments for tooltips, the inspector and screen readers. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import {
+  argument,
+  argumentNames,
+  crashModeNames,
+  diskErrorNames,
+  Kind,
+  kindSchemas,
+  logLevelNames,
+  roleNames,
+  textArguments,
+} from '../../sim/trace/kinds.ts';
+import { spanAt } from './members.ts';
+import { describeMessageRow, typeOf } from './messages.ts';
+import { clientNote, describeNote } from './notes.ts';
+import { fieldsOf, type Operation } from './operations.ts';
+import type { RunModel } from './run_model.ts';
+import { plainName, t, translated, translatedMessage } from './text.ts';
+
+export function laneName(model: RunModel, lane: number): string {
+  return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? t`lane ${lane}`;
+}
+
+const at = (kind: string, name: string): number => argument(kind as never, name);
+
+/** Describes an event in one line. */
+export function describeTraceEvent(model: RunModel, event: number): string {
+  const { trace, messages } = model;
+  const lane = laneName(model, trace.lanes[event] as number);
+  const row = messages.rowOfEvent[event] as number;
+  if (row >= 0) return describeMessageRow(trace, messages, row, (id) => laneName(model, id));
+  const arg = (position: number): number => trace.arg(event, position);
+  switch (trace.kinds[event]) {
+    case Kind.boot:
+      return arg(0) > 1 ? t`${lane} starts again (start ${arg(0)})` : t`${lane} starts`;
+    case Kind.recovered:
+      return t`${lane} recovered ${arg(0)} entries from its log${arg(3) > 0 ? t` after its snapshot at ${arg(3)}` : ''}, commit ${arg(1)}${arg(2) > 0 ? t`; ${arg(2)} bytes of torn tail cut off` : ''}`;
+    case Kind.crash:
+      return t`${lane} crashes (${crashModeNames[arg(3)] ?? t`unknown mode`}): ${arg(0)} unsynced sectors kept, ${arg(1)} lost, ${arg(2)} files torn${trace.text(event, 4) === '' ? '' : `: ${trace.text(event, 4)}`}`;
+    case Kind.pause:
+      return t`${lane} is paused`;
+    case Kind.resume:
+      return t`${lane} goes on`;
+    case Kind.stopped:
+      return t`${lane} shuts down cleanly`;
+    case Kind.failed:
+      return t`${lane} failed: ${trace.text(event, 0)}`;
+    default:
+      return (
+        describeRaftEvent(model, event, lane) ??
+        describeDiskEvent(model, event, lane) ??
+        describeOtherEvent(model, event, lane)
+      );
+  }
+}
+
+function describeRaftEvent(model: RunModel, event: number, lane: string): string | null {
+  const { trace } = model;
+  const arg = (position: number): number => trace.arg(event, position);
+  switch (trace.kinds[event]) {
+    case Kind.role: {
+      const role = translated(plainName(roleNames[arg(0)] ?? t`role ${arg(0)}`));
+      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? t` of ${laneName(model, arg(2))}` : '';
+      return t`${lane} is ${role}${leader} in term ${arg(1)}`;
+    }
+    case Kind.vote:
+      return arg(1) === 0
+        ? t`${lane} has no vote in term ${arg(0)} yet`
+        : t`${lane} votes for ${laneName(model, arg(1))} in term ${arg(0)}`;
+    case Kind.append: {
+      const last = arg(0) + arg(1) - 1;
+      const range = arg(1) === 1 ? t`entry ${arg(0)}` : t`entries ${arg(0)} to ${last}`;
+      return t`${lane} appends ${range} of term ${arg(2)} to its log (${arg(3)} bytes)`;
+    }
+    case Kind.commit:
+      return t`${lane} knows that entries up to ${arg(0)} are committed`;
+    case Kind.apply:
+      return t`${lane} has applied entries up to ${arg(0)}; revision ${arg(1)}`;
+    case Kind.snapshotSaved:
+      return t`${lane} has a durable snapshot of its state at index ${arg(0)}, term ${arg(1)}`;
+    case Kind.snapshotInstalled:
+      return t`a snapshot from the leader replaces the state of ${lane}: index ${arg(0)}, term ${arg(1)}, revision ${arg(2)}`;
+    default:
+      return null;
+  }
+}
+
+function describeDiskEvent(model: RunModel, event: number, lane: string): string | null {
+  const { trace, effects } = model;
+  const arg = (position: number): number => trace.arg(event, position);
+  const file = (): string => shortPath(trace.text(event, 0));
+  switch (trace.kinds[event]) {
+    case Kind.write:
+      return t`${lane} writes ${arg(2)} bytes to ${file()} at ${arg(1)}: not durable yet`;
+    case Kind.syncStart: {
+      const done = effects.of(event).find((effect) => trace.kinds[effect] === Kind.syncDone);
+      const took = done === undefined ? t`never done` : t`takes ${between(model, event, done)}`;
+      return t`${lane} syncs ${file()} (${arg(1)} bytes), ${took}`;
+    }
+    case Kind.syncDone:
+      return arg(1) === 0
+        ? t`${file()} is durable on ${lane}`
+        : t`sync of ${file()} failed on ${lane}: ${diskErrorNames[arg(1)] ?? t`error`}`;
+    case Kind.rename:
+      return t`${lane} renames ${file()} to ${shortPath(trace.text(event, 1))}`;
+    case Kind.truncate:
+      return t`${lane} truncates ${file()} to ${arg(1)} bytes`;
+    case Kind.remove:
+      return t`${lane} removes ${file()}`;
+    case Kind.diskFault:
+      return describeDiskFault(lane, trace.text(event, 0), trace.text(event, 1), arg(2), arg(3));
+    default:
+      return null;
+  }
+}
+
+function describeDiskFault(lane: string, fault: string, path: string, offset: number, bytes: number): string {
+  const place = path === '' ? '' : t` in ${shortPath(path)}`;
+  const size = t`${bytes} bytes`;
+  const range = bytes === 0 ? '' : offset === 0 ? `, ${size}` : t`, ${size} at ${offset}`;
+  return t`disk fault on ${lane}: ${fault}${place}${range}`;
+}
+
+function describeOtherEvent(model: RunModel, event: number, lane: string): string {
+  const { trace } = model;
+  switch (trace.kinds[event]) {
+    case Kind.invoke:
+    case Kind.return: {
+      const id = trace.arg(event, at('invoke', 'operation'));
+      return describeOperationById(model, id);
+    }
+    case Kind.fault:
+    case Kind.violation:
+    case Kind.sometimes:
+    case Kind.note: {
+      const noted = trace.kinds[event] === Kind.note ? clientNote(trace.text(event, 0)) : null;
+      if (noted !== null) return describeNote(noted);
+      const flag = model.flags.find((candidate) => candidate.events.includes(event));
+      const head = {
+        fault: t`fault`,
+        repair: t`repair`,
+        violation: t`violation`,
+        goal: t`reached`,
+        note: t`note`,
+      };
+      if (flag === undefined) return lane;
+      const isRequest = flag.kind === 'note' && trace.kinds[event] === Kind.fault;
+      return `${isRequest ? t`requested` : head[flag.kind]}: ${flag.description === undefined ? translated(flag.label) : translatedMessage(flag.description)}`;
+    }
+    case Kind.peerRequest:
+      return t`${lane} calls ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
+    case Kind.peerResponse:
+      return t`${lane} responds to ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
+    case Kind.watched: {
+      const events = t`${trace.arg(event, 2)} events`;
+      return t`${lane} receives ${events} on watch ${trace.arg(event, 0)}, up to revision ${trace.arg(event, 1)}`;
+    }
+    case Kind.log:
+      return t`${lane} logs (${logLevelNames[trace.arg(event, 0)] ?? ''}): ${trace.text(event, 1)}`;
+    default:
+      return `${lane}: ${translated(plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event'))}`;
+  }
+}
+
+export function describeOperationById(model: RunModel, id: number): string {
+  const operation = model.operations.byId(id);
+  if (operation === undefined) return t`operation ${id}`;
+  const illegal = operation.illegal === null ? '' : t`. Illegal: ${translatedMessage(operation.illegal)}`;
+  return `${describeRequestAndResult(model, operation)}${illegal}`;
+}
+
+/** Describes an operation's request and result, without any violation. */
+export function describeRequestAndResult(model: RunModel, operation: Operation): string {
+  const took = formatShortDuration(operation.endNs - operation.startNs);
+  const outcome = operation.result.startsWith('=')
+    ? ` ${operation.result}`
+    : `: ${translated(operation.result)}`;
+  const result = operation.result === '' ? t`, no response` : t`${outcome}, after ${took}`;
+  const order =
+    operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';
+  return `${laneName(model, operation.lane)}: ${operation.label}${result}${order}`;
+}
+
+function between(model: RunModel, a: number, b: number): string {
+  return formatShortDuration((model.trace.timesNs[b] as number) - (model.trace.timesNs[a] as number));
+}
+
+/** Shortens a path to its last two segments. */
+function shortPath(path: string): string {
+  return path === '' ? t`its directory` : path.split('/').slice(-2).join('/');
+}
+
+/** Describes a member's state at a time, such as "n2 is follower of n1 in term 3 for 1.2 s". */
+export function describeSpan(model: RunModel, lane: number, atNs: number, name: string): string {
+  const life = model.lives.get(lane);
+  const gap = life?.gaps.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
+  if (gap !== undefined)
+    return t`${name} is ${translated(gap.kind)} for ${formatShortDuration(gap.endNs - gap.startNs)}`;
+  const span = life && spanAt(life.roles, atNs);
+  if (span === undefined) return t`${name} has not started`;
+  const role = translated(plainName(roleNames[span.role] ?? ''));
+  const leader =
+    span.leader > 0 && roleNames[span.role] !== 'leader' ? t` of ${laneName(model, span.leader)}` : '';
+  const cut = describePartition(model, lane, atNs);
+  if (model.info.lanes[lane]?.kind === 'machine')
+    return t`${name} is ${t`running`} for ${formatShortDuration(span.endNs - span.startNs)}` + cut;
+  return t`${name} is ${role}${leader} in term ${span.term} for ${formatShortDuration(span.endNs - span.startNs)}${cut}`;
+}
+
+function describePartition(model: RunModel, lane: number, atNs: number): string {
+  const cut = model.cuts.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
+  return cut?.cutOff.includes(lane) === true ? t`; partition: ${translated(cut.label)}` : '';
+}
+
+const lanes = new Set(['from', 'to']);
+/** The fields of a fault that hold an endpoint or a list of endpoints. */
+const endpoints = new Set(['from', 'to', 'member', 'members', 'machine', 'machines']);
+const members = new Set(['leader', 'votedFor']);
+
+/**
+ * Returns an event's arguments as name and value pairs. Lane ids and enum values are replaced by their names.
+ */
+export function argumentRows(model: RunModel, event: number): (readonly [string, string])[] {
+  const { trace } = model;
+  const schema = kindSchemas[trace.kinds[event] as number];
+  if (schema === undefined) return [];
+  const args: readonly string[] = schema.args;
+  return args.flatMap((name, position) => {
+    const text = (): string => trace.text(event, position);
+    const fields = name === 'text' && text().startsWith('{') ? Object.entries(fieldsOf(text())) : [];
+    if (fields.length > 0)
+      return fields
+        .filter(([field]) => field !== 'kind' || !args.includes('operationKind'))
+        .map(([field, value]) => [plainName(field), fieldText(model, field, value)] as const);
+    return [[plainName(name), valueText(model, name, trace.arg(event, position), text)] as const];
+  });
+}
+
+function fieldText(model: RunModel, field: string, value: unknown): string {
+  const ends = [value].flat();
+  if (endpoints.has(field) && ends.every((end) => typeof end === 'number'))
+    return ends.map((end) => laneName(model, end)).join(' ');
+  if (typeof value === 'number') return value.toLocaleString('en-US');
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+function valueText(model: RunModel, name: string, value: number, text: () => string): string {
+  if (textArguments.has(name)) return text() === '' ? t`none` : text();
+  if (name === 'type') return typeOf(value, model.messages.ownTypes).name;
+  if (lanes.has(name)) return laneName(model, value);
+  if (members.has(name)) return value === 0 ? t`none` : laneName(model, value);
+  if (name === 'reject') return value === 1 ? t`yes` : t`no`;
+  return argumentNames[name]?.[value] ?? value.toLocaleString('en-US');
+}

@@ -1,0 +1,220 @@
+/** Opens lessons, known bugs and dashboards, and attaches a lesson or a bug's description to a run. */
+import { download, h } from '../drawing/dom.ts';
+import { findLesson, lessons } from '../lessons/all_lessons.ts';
+import type { Lesson } from '../lessons/lesson.ts';
+import { LessonPlayer, type RunParts } from '../lessons/player.ts';
+import type { Progress } from '../model/load_protocol.ts';
+import { readRunFile } from '../model/read_run_file.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { linkParams, runLive } from '../model/run_source.ts';
+import { reasonOf, t, translated } from '../model/text.ts';
+import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './dashboard.ts';
+import { attachBugPanel, fetchGallery, galleryPage } from './gallery.ts';
+import { languageSwitch, logo } from './header.ts';
+import '../style/lesson.css';
+import '../style/pages.css';
+
+export interface SectionHost {
+  /** Shows a page other than a run. */
+  show(page: HTMLElement, title: string): void;
+  /** Shows progress while `work` runs, and then its run or its error. */
+  whileLoading(name: string, work: (progress: Progress) => Promise<RunModel>): void;
+  display(model: RunModel): void;
+  /** Shows the start page with an error. */
+  fail(name: string, reason: string): void;
+}
+
+/** `#swarm=dropped` refers to the most recently dropped result files. */
+const dropped = 'dropped';
+
+export class SectionRouter {
+  private readonly host: SectionHost;
+  private player: LessonPlayer | null = null;
+  private results: Report | null = null;
+  /** Counts navigations, so that a slow one cannot replace a newer one. */
+  private navigation = 0;
+
+  constructor(host: SectionHost) {
+    this.host = host;
+  }
+
+  /** Opens the section that the URL names. */
+  open(address: URL): void {
+    const params = linkParams(address);
+    const navigation = ++this.navigation;
+    const lesson = params.get('lesson');
+    const swarm = params.get('swarm') ?? params.get('fleet');
+    if (lesson !== null)
+      this.openLesson(lesson, Number(params.get('step') ?? '1') - 1, params.has('shown') || params.has('embed'));
+    else if (params.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
+    else if (params.has('gallery')) this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
+    else if (swarm !== null) this.openSwarm(navigation, swarm);
+  }
+
+  /** Opens result files that the user dropped or chose. */
+  openResults(files: readonly File[]): void {
+    const navigation = ++this.navigation;
+    const counted = reportOfFiles(files).then((report) => {
+      this.results = report;
+      if (navigation === this.navigation) history.pushState(null, '', `#swarm=${dropped}`);
+      return dashboardPage(report);
+    });
+    this.showWhenReady(navigation, files.map(({ name }) => name).join(', '), counted);
+  }
+
+  /** Attaches a lesson or a bug's description to the displayed run, if the URL names one. */
+  guide(parts: RunParts, address: URL): void {
+    const params = linkParams(address);
+    const bug = params.get('bug');
+    if (this.player !== null && params.get('lesson') === this.player.lesson.id) this.player.attach(parts);
+    else if (bug !== null) {
+      fetchGallery()
+        .then(({ exhibits }) => {
+          const exhibit = exhibits.find(({ id }) => id === bug);
+          if (exhibit !== undefined && parts.page.isConnected) attachBugPanel(parts, exhibit);
+        })
+        .catch(() => undefined);
+    }
+  }
+
+  /** If `isShown`, the step opens with its answer revealed. */
+  private openLesson(id: string, step: number, isShown: boolean): void {
+    const lesson = findLesson(id);
+    if (lesson === undefined) {
+      const known = lessons.map((each) => each.id).join(', ');
+      this.host.fail(t`lesson`, t`expected one of ${known}; got "${id}"`);
+      return;
+    }
+    const at = Number.isInteger(step) ? step : 0;
+    this.host.whileLoading(translated(lesson.title), async (progress) => {
+      // Preload the stage, or the lanes would flash first.
+      await import('../panels/stage.ts');
+      const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
+      this.player = this.playerOf(lesson, models, at);
+      if (isShown) this.player.skipQuestion();
+      return this.player.model;
+    });
+  }
+
+  private playerOf(lesson: Lesson, models: readonly RunModel[], step: number): LessonPlayer {
+    return new LessonPlayer(lesson, models, step, {
+      display: (model) => this.host.display(model),
+      moved: (number) => {
+        const address = new URL(location.href);
+        address.hash = new URLSearchParams({ lesson: lesson.id, step: String(number) }).toString();
+        history.replaceState(null, '', address);
+      },
+    });
+  }
+
+  private openSwarm(navigation: number, address: string): void {
+    if (address !== dropped) {
+      this.showWhenReady(navigation, address, reportOfAddress(address).then(dashboardPage));
+    } else if (this.results === null) {
+      this.host.fail(t`A swarm\u2019s results`, t`the viewer no longer has the file: drop it here again`);
+    } else this.showWhenReady(navigation, t`A swarm`, Promise.resolve(dashboardPage(this.results)));
+  }
+
+  /** Shows a spinner until `page` resolves. */
+  private showWhenReady(navigation: number, name: string, page: Promise<HTMLElement>): void {
+    const waiting = h(
+      'main',
+      { class: 'loading' },
+      h('div', { class: 'spinner' }),
+      h('h1', {}, name),
+      h('p', { class: 'loading-status', role: 'status' }, t`loading`),
+    );
+    this.host.show(waiting, 'detcd');
+    page
+      .then((made) => {
+        if (navigation === this.navigation) this.host.show(made, `${name} \u00b7 detcd`);
+      })
+      .catch((error: unknown) => {
+        if (navigation === this.navigation) this.host.fail(name, reasonOf(error));
+      });
+  }
+}
+
+/** Lists all lessons in the recommended order. */
+function lessonsPage(): HTMLElement {
+  const cards = lessons.map(({ id, title, summary, steps }, at) =>
+    h(
+      'li',
+      {},
+      h(
+        'a',
+        { class: 'lesson-card', href: `#lesson=${id}` },
+        h('span', { class: 'lesson-number', 'aria-hidden': 'true' }, String(at + 1)),
+        h(
+          'span',
+          { class: 'lesson-card-text' },
+          h('strong', {}, translated(title)),
+          h('span', {}, translated(summary)),
+        ),
+        h('span', { class: 'quiet' }, t`${steps.length} steps`),
+      ),
+    ),
+  );
+  return h(
+    'main',
+    { class: 'start lessons-page' },
+    h(
+      'div',
+      { class: 'start-card' },
+      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
+      languageSwitch(),
+      h('h1', {}, t`Lessons`),
+      h(
+        'p',
+        { class: 'lead' },
+        t`Each lesson is a real run of the cluster, simulated in your browser. It pauses before something happens, asks what you expect, and then shows the outcome.`,
+      ),
+      forTeachers(),
+      h('ol', { class: 'lesson-cards' }, ...cards),
+    ),
+  );
+}
+
+function forTeachers(): HTMLElement {
+  const status = h('span', { role: 'status' });
+  const save = async (): Promise<void> => {
+    try {
+      const page = await (await import('../panels/export_dialog.ts')).pageWithSimulator();
+      download('detcd.html', page);
+      status.textContent = `detcd.html: ${(page.size / 1e6).toFixed(1)} MB`;
+    } catch (error) {
+      status.textContent = t`Not saved: ${reasonOf(error)}`;
+    }
+  };
+  const item = (name: string, text: string): HTMLElement => h('li', {}, h('b', {}, name), text);
+  return h(
+    'section',
+    { class: 'for-teachers', 'aria-label': t`For a lecture` },
+    h(
+      'ul',
+      {},
+      item(t`Present`, t`On the stage of any lesson: full screen, large type, a clicker, and notes for you.`),
+      item(t`Share`, t`A link and a QR code for any moment, an iframe for slides, a picture, a GIF.`),
+      item(t`No network?`, t`One file has all lessons and the simulator. It runs from a USB drive.`),
+    ),
+    h(
+      'p',
+      {},
+      status,
+      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, t`Save all as one file`),
+    ),
+  );
+}
+
+/** Simulates each of a lesson's runs in turn. Throws an Error with a user-facing message. */
+async function loadLesson({ runs }: Lesson, progress: Progress): Promise<readonly RunModel[]> {
+  const models: RunModel[] = [];
+  for (const { name, scenario, seed, bugs } of runs) {
+    const report: Progress = (text) => progress(runs.length > 1 ? `${translated(name)}: ${text}` : text);
+    const options = bugs === undefined ? {} : { bugs };
+    // Use one worker at a time. A second would not be faster on a small machine.
+    const bytes = await runLive({ scenario, seed, options }, report); // oxlint-disable-line no-await-in-loop
+    models.push(await readRunFile(bytes, report)); // oxlint-disable-line no-await-in-loop
+  }
+  return models;
+}

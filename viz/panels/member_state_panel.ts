@@ -1,0 +1,404 @@
+/** Fetches a member's internal state from the worker, which replays the run, and renders it. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import type { Session } from '../drawing/session.ts';
+import { memberStateAt } from '../model/members.ts';
+import { workerClass } from '../model/run_source.ts';
+import { plainName, t, translated, translatedMessage } from '../model/text.ts';
+import { prefixSum } from '../model/trace.ts';
+import type {
+  GenerationInspection,
+  KeyInspection,
+  LeasesInspection,
+  InspectRequest,
+  MemberInspection,
+  RaftInspection,
+  StoreInspection,
+  WatcherInspection,
+  WatchesInspection,
+  WorkerMessage,
+} from '../model/worker_protocol.ts';
+import { facts } from './parts.ts';
+
+/**
+ * Shows a member picker, the replay's status and the member's state. A hash of the events verifies the
+ * replay.
+ */
+export class MemberStatePanel {
+  private readonly session: Session;
+  /** The enclosing section, used for scrolling and focus. */
+  private readonly element: HTMLElement;
+  private readonly redraw: () => void;
+  /** The member that the user chose, or 0 to follow the selected event. */
+  private chosen = 0;
+  private readonly body = h('div', { class: 'inside-body' });
+  private readonly status = h('p', { class: 'quiet', role: 'status' });
+  /** The titles of the collapsed sections. */
+  private readonly folded = new Set<string>();
+
+  constructor(session: Session, element: HTMLElement, redraw: () => void) {
+    this.session = session;
+    this.element = element;
+    this.redraw = redraw;
+  }
+
+  /**
+   * Requests the state at the selected event. The returned elements are filled in when the worker responds.
+   */
+  update(reveal: boolean): readonly HTMLElement[] {
+    const member = this.member();
+    this.inspect(member, reveal);
+    return [this.chooser(member), this.status, this.body];
+  }
+
+  stop(): void {
+    inspectionClient.close();
+  }
+
+  private chooser(member: number): HTMLElement {
+    return h(
+      'div',
+      { class: 'choices', role: 'group', 'aria-label': t`Member` },
+      ...this.session.model.members.map((lane, i) =>
+        h(
+          'button',
+          {
+            type: 'button',
+            class: 'plain',
+            'aria-pressed': String(i + 1 === member),
+            onclick: () => {
+              this.chosen = i + 1;
+              this.redraw();
+              this.element.querySelectorAll<HTMLElement>('.choices button')[i]?.focus();
+            },
+          },
+          lane.name,
+        ),
+      ),
+      h(
+        'button',
+        { type: 'button', class: 'plain', 'aria-label': t`Stop inspecting`, onclick: () => this.close() },
+        '\u00d7',
+      ),
+    );
+  }
+
+  private close(): void {
+    this.session.showInside(false);
+    this.element.querySelector('button')?.focus();
+  }
+
+  /**
+   * Returns the member to inspect: the chosen one, else the selected event's, else the leader, else the
+   * first.
+   */
+  private member(): number {
+    const { model, selected } = this.session;
+    if (this.chosen > 0) return this.chosen;
+    const lane = model.trace.lanes[selected];
+    const own = model.members.findIndex(({ id }) => id === lane);
+    if (own >= 0) return own + 1;
+    for (const { id } of model.members) {
+      const { role } = memberStateAt(model.trace, model.lives.get(id), model.progress.get(id), selected);
+      if (role !== undefined && role.leader > 0) return role.leader;
+    }
+    return 1;
+  }
+
+  private inspect(member: number, reveal: boolean): void {
+    const { model, selected } = this.session;
+    const atNs = model.trace.timesNs[selected] as number;
+    this.status.textContent = t`replaying the run up to ${formatVirtualTime(atNs)}`;
+    this.body.classList.add('stale');
+    inspectionClient.inspect(inspectRequest(model.info, member, atNs), (result) => {
+      if (this.session.selected !== selected) return;
+      this.body.classList.remove('stale');
+      this.show(result);
+      if (reveal) this.element.scrollIntoView();
+    });
+  }
+
+  private show(result: MemberInspection | string): void {
+    if (typeof result === 'string') {
+      this.status.textContent = t`Could not replay the run: ${result}`;
+      replaceChildren(this.body);
+      return;
+    }
+    const { trace, info } = this.session.model;
+    const same = result.events <= trace.length && prefixSum(trace, result.events) === result.sum;
+    if (!same) {
+      this.status.textContent = t`This build does not reproduce the run, which was recorded by build ${info.build}, so its state is unknown.`;
+      replaceChildren(this.body);
+      return;
+    }
+    this.status.textContent = describeMoment(result);
+    replaceChildren(this.body, ...stateSections(result, info).map((part) => this.part(part.title, part.body)));
+  }
+
+  private part(title: string, body: readonly Child[]): HTMLElement {
+    const details = h('details', { open: !this.folded.has(title) }, h('summary', {}, title), ...body);
+    details.addEventListener('toggle', () => {
+      if (details.open) this.folded.delete(title);
+      else this.folded.add(title);
+    });
+    return details;
+  }
+}
+
+function describeMoment({ requestedNs, atNs, member, process }: MemberInspection): string {
+  const name = `n${member}`;
+  const state = {
+    up: t`${name} runs`,
+    paused: t`${name} is paused`,
+    starting: t`${name} is starting`,
+    down: t`${name} is down`,
+  }[process];
+  const place = t`${state}, after all events at ${formatVirtualTime(atNs)}`;
+  if (atNs >= requestedNs) return place;
+  return t`${place}: the workload ended here, and the recovery phase is not replayed`;
+}
+
+interface PendingInspection {
+  readonly request: InspectRequest;
+  readonly callback: (result: MemberInspection | string) => void;
+}
+
+/** Sends inspection requests to the worker, one at a time. Only the latest waiting request is kept. */
+class InspectionClient {
+  private worker: Worker | null = null;
+  private inFlight: PendingInspection | null = null;
+  private next: PendingInspection | null = null;
+
+  /** Calls `callback` with the state or an error message, unless a later request supersedes this one. */
+  inspect(request: InspectRequest, callback: PendingInspection['callback']): void {
+    const pending = { request, callback };
+    if (this.inFlight !== null) this.next = pending;
+    else this.send(pending);
+  }
+
+  close(): void {
+    this.worker?.terminate();
+    this.worker = null;
+    this.inFlight = null;
+    this.next = null;
+  }
+
+  private send(pending: PendingInspection): void {
+    const worker = this.worker ?? this.start();
+    if (worker === null) {
+      pending.callback(t`the worker that runs scenarios could not be started`);
+      return;
+    }
+    this.inFlight = pending;
+    worker.postMessage(pending.request, []);
+  }
+
+  private start(): Worker | null {
+    const Made = workerClass();
+    if (Made === undefined) return null;
+    const worker = new Made();
+    worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
+      if (data.type === 'look') this.receive(data);
+      else if (data.type === 'error') this.receive(translatedMessage(data.error));
+    });
+    worker.addEventListener('error', (event) => {
+      this.receive(event.message || t`the worker that runs scenarios could not be started`);
+    });
+    this.worker = worker;
+    return worker;
+  }
+
+  private receive(result: MemberInspection | string): void {
+    const { inFlight, next } = this;
+    this.inFlight = null;
+    this.next = null;
+    if (next === null) inFlight?.callback(result);
+    else this.send(next);
+  }
+}
+
+/** A singleton, because the worker and its simulated clusters use a lot of memory. */
+const inspectionClient = new InspectionClient();
+
+function inspectRequest(info: RunInfo, member: number, atNs: number): InspectRequest {
+  const { members, clients, durationMs, bugs, load, knobs = {} } = info.options;
+  return {
+    type: 'look',
+    spec: {
+      scenario: info.scenario,
+      seed: info.seed,
+      options: { members, clients, durationMs, bugs, knobs, ...(load === undefined ? {} : { load }) },
+      faultSchedule: info.faultSchedule,
+    },
+    member,
+    atNs,
+  };
+}
+
+// --- Rendering
+
+interface StateSection {
+  readonly title: string;
+  readonly body: readonly Child[];
+}
+
+/** Renders a section each for Raft, keys, watchers and leases. */
+function stateSections(state: MemberInspection, info: RunInfo): readonly StateSection[] {
+  const { raft, store, watches, leases } = state;
+  const sections: StateSection[] = [];
+  if (raft !== null) sections.push({ title: 'Raft', body: raftBody(raft, info) });
+  if (store !== null) sections.push({ title: t`Keys (${count(store.keyCount)})`, body: keysBody(store) });
+  if (watches !== null) sections.push({ title: t`Watchers`, body: watchesBody(watches) });
+  if (leases !== null)
+    sections.push({ title: t`Leases (${count(leases.list.length)})`, body: leasesBody(leases) });
+  return sections;
+}
+
+const count = (value: number): string => value.toLocaleString('en-US');
+const memberName = (member: number): string => (member === 0 ? t`none` : `n${member}`);
+const quiet = (text: string): HTMLElement => h('p', { class: 'quiet' }, text);
+
+/** Renders a table that scrolls horizontally if it is too wide. */
+function table(headings: readonly string[], rows: readonly (readonly Child[])[]): HTMLElement {
+  return h(
+    'div',
+    { class: 'look-table', tabindex: 0, role: 'group', 'aria-label': headings.join(', ') },
+    h(
+      'table',
+      {},
+      h('thead', {}, h('tr', {}, ...headings.map((heading) => h('th', { scope: 'col' }, heading)))),
+      h('tbody', {}, ...rows.map((cells) => h('tr', {}, ...cells.map((cell) => h('td', {}, cell))))),
+    ),
+  );
+}
+
+function raftBody(raft: RaftInspection, { options }: RunInfo): Child[] {
+  const names = (members: readonly number[]): string => members.map(memberName).join(' ');
+  const body: Child[] = [
+    facts([
+      [t`role`, translated(plainName(raft.role))],
+      [t`term`, String(raft.term)],
+      [t`voted for`, memberName(raft.vote)],
+      [t`leader`, raft.leader === 0 ? t`unknown` : memberName(raft.leader)],
+      [t`commit, applied`, t`${raft.commit}, ${raft.applied} of ${raft.last}`],
+      [
+        t`voters`,
+        names(raft.voters) + (raft.outgoing.length > 0 ? t` and ${names(raft.outgoing)}, joint` : ''),
+      ],
+      ...(raft.learners.length > 0 ? ([[t`learners`, names(raft.learners)]] as const) : []),
+      ...(raft.transferee > 0 ? ([[t`transferring to`, memberName(raft.transferee)]] as const) : []),
+    ]),
+  ];
+  if (raft.progress.length === 0) return body;
+  const rows = raft.progress.map((one) => [
+    memberName(one.member) + (one.learner ? t` (learner)` : ''),
+    one.state + (one.paused ? t`, paused` : ''),
+    String(one.match),
+    String(one.next),
+    String(one.inflight),
+    one.recentActive ? t`yes` : t`no`,
+  ]);
+  body.push(
+    h('h4', {}, t`Replication progress of ${options.members === 1 ? t`itself` : t`each member`}`),
+    table([t`member`, t`state`, t`match`, t`next`, t`in flight`, t`active`], rows),
+  );
+  return body;
+}
+
+function watchesBody({ synced, unsynced, victims, streams }: WatchesInspection): Child[] {
+  if (synced.length + unsynced.length + victims.length === 0) return [quiet(t`no watchers here`)];
+  const group = (title: string, meaning: string, watchers: readonly WatcherInspection[]): Child[] => [
+    h('h4', {}, `${title} (${watchers.length}): ${meaning}`),
+    watchers.length === 0 ? null : watcherTable(watchers, streams),
+  ];
+  return [
+    ...group(t`synced`, t`get each change as it happens`, synced),
+    ...group(t`unsynced`, t`catching up on old revisions`, unsynced),
+    ...group(t`victims`, t`blocked on a full stream; their events wait`, victims),
+  ];
+}
+
+function watcherTable(watchers: readonly WatcherInspection[], streams: WatchesInspection['streams']): HTMLElement {
+  return table(
+    [t`stream`, t`id`, t`range`, t`from`, t`next`, t`waiting`],
+    watchers.map(({ stream, id, range, start, next }) => [
+      String(stream),
+      String(id),
+      range,
+      start === 0 ? t`now` : String(start),
+      String(next),
+      String(streams[stream - 1]?.responses ?? 0),
+    ]),
+  );
+}
+
+function leasesBody({ primary, list }: LeasesInspection): Child[] {
+  if (list.length === 0) return [quiet(t`no leases`)];
+  return [
+    quiet(
+      primary
+        ? t`This member is the leader, so it tracks lease expiry.`
+        : t`Only the leader tracks lease expiry, so the time left is unknown here.`,
+    ),
+    table(
+      [t`lease`, t`granted`, t`left`, t`keys`],
+      list.map(({ id, grantedSeconds, leftMs, keys }) => [
+        id,
+        `${grantedSeconds} s`,
+        leftMs === null ? '\u2013' : leftMs <= 0 ? t`expired` : formatShortDuration(leftMs * 1e6),
+        keys.join(', '),
+      ]),
+    ),
+  ];
+}
+
+const revisionsMax = 12;
+
+/** Lists the store's keys with their generations and stored revisions. */
+function keysBody(store: StoreInspection): Child[] {
+  const { revision, compacted, compactionDone, keyCount, keys } = store;
+  const done = compactionDone < compacted ? t`; its removals are done up to ${compactionDone}` : '';
+  const rest = keyCount - keys.length;
+  return [
+    facts([
+      [t`revision`, String(revision)],
+      [t`compacted at`, compacted < 0 ? t`never` : `${compacted}${done}`],
+    ]),
+    h('ul', { class: 'keys-look' }, ...keys.map(keyItem)),
+    rest > 0 ? h('p', { class: 'quiet' }, t`and ${rest.toLocaleString('en-US')} more keys`) : null,
+  ];
+}
+
+function keyItem({ key, now, generations }: KeyInspection): HTMLElement {
+  const lease = now === undefined || now.lease === '' ? '' : t`, lease ${now.lease}`;
+  const text = now === undefined ? t`deleted` : t`version ${now.version}, created at ${now.created}${lease}`;
+  return h(
+    'li',
+    {},
+    h('span', { class: 'key-name' }, key),
+    now === undefined ? null : h('span', { class: 'key-value' }, `= ${now.value}`),
+    h('span', { class: 'quiet' }, text),
+    h('span', { class: 'generations' }, ...generations.map(generation)),
+  );
+}
+
+function generation({ revisions, ended }: GenerationInspection): HTMLElement {
+  const shown = revisions.slice(-revisionsMax);
+  const more = revisions.length - shown.length;
+  const cells = shown.map((revision, i) => {
+    const tombstone = ended && i === shown.length - 1;
+    return h(
+      'span',
+      { class: tombstone ? 'revision tombstone' : 'revision', title: tombstone ? t`tombstone` : t`put` },
+      tombstone ? `\u2020${revision}` : revision,
+    );
+  });
+  return h(
+    'span',
+    { class: 'generation' },
+    more > 0 ? h('span', { class: 'quiet' }, t`${more} before`) : null,
+    ...cells,
+  );
+}
