@@ -152,7 +152,10 @@ export function runLoaded(
       outputError: (text) => printError(text.replace(/:\/\/.*'/, "://...'")),
     })
     .showHelpAfterError('`detcd --help` lists the commands.')
-    .addHelpText('after', '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-isolated --seed 7');
+    .addHelpText(
+      'after',
+      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-isolated --seed 7',
+    );
   for (const { name, summary } of commands) {
     const command = program
       .command(name)

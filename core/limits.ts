@@ -333,7 +333,10 @@ assert(
   requestTimeoutMs > 2 * electionTicks * heartbeatIntervalMs,
   'a request must outlive one failed election',
 );
-assert(catchUpEntries < snapshotCount, 'catchUpEntries must be below snapshotCount, or the log is never compacted');
+assert(
+  catchUpEntries < snapshotCount,
+  'catchUpEntries must be below snapshotCount, or the log is never compacted',
+);
 assert(walSegmentBytes % walFrameAlignmentBytes === 0, 'a WAL segment must end on a frame boundary');
 assert(messageBytesMax < walSegmentBytes, 'one append must fit into a WAL segment');
 assert(
@@ -347,4 +350,7 @@ assert(
 assert(messageBytesMax < watchResponseBytesMax, 'any single event must fit into a watch response');
 assert(linkSilenceMs > 2 * linkProbeIntervalMs, 'one lost probe must not mark a peer as disconnected');
 assert(linkSilenceMs < healthIntervalMs, 'a disconnection must be detected within the health interval');
-assert(durationMsMax * nsPerMs < Number.MAX_SAFE_INTEGER, 'virtual time in nanoseconds must be a safe integer');
+assert(
+  durationMsMax * nsPerMs < Number.MAX_SAFE_INTEGER,
+  'virtual time in nanoseconds must be a safe integer',
+);

@@ -8,11 +8,22 @@ import { availableParallelism } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { printError } from '../../core/serve/host/printing.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { mergeHuntResults, type HuntResult, type HuntReport, huntRuns, isCaught } from '../../scenarios/bugs/hunt.ts';
+import {
+  mergeHuntResults,
+  type HuntResult,
+  type HuntReport,
+  huntRuns,
+  isCaught,
+} from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
 import type { BugScript, InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
 import { missingBugs, injectedBugs } from '../../scenarios/bugs/registry.ts';
-import { type GalleryEntry, describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
+import {
+  type GalleryEntry,
+  describeSearchResult,
+  gallery,
+  galleryTotals,
+} from '../../sim/api/bug_gallery.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, outputOptions, parseDurationMs, saveRun } from '../shared/flags.ts';
 import { grouped, plural, seconds, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
@@ -56,15 +67,24 @@ export function defineBugs(command: CliCommand): void {
     .command('hunt [ID...]')
     .description('run catalogue scenarios with a bug injected until its checker finds it (default: all bugs)')
     .option('--seeds <N>', 'runs for each bug', integer(1, 1_000_000), 200)
-    .option('--jobs <J>', 'bugs to search for in parallel, one per thread', integer(1, 256), availableParallelism())
+    .option(
+      '--jobs <J>',
+      'bugs to search for in parallel, one per thread',
+      integer(1, 256),
+      availableParallelism(),
+    )
     .option('--run-limit <T>', 'end a run that takes more wall time than this (default: 2m)', parseDurationMs)
-    .option('--record <FILE>', 'write the results as the module that the list and the docs are generated from')
+    .option(
+      '--record <FILE>',
+      'write the results as the module that the list and the docs are generated from',
+    )
     .runs(huntBugs);
 }
 
 /** Prints every bug with the number of runs that the last recorded search needed to find it. */
 function listBugs([extra]: readonly string[], flags: JsonFlags): number {
-  if (extra !== undefined) throw new UsageError(`detcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
+  if (extra !== undefined)
+    throw new UsageError(`detcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
   const exhibits = gallery();
   if (flags.json === true) {
     printJson({ bugs: exhibits.map(asJson), missing: missingBugs });
@@ -231,7 +251,8 @@ async function huntBugs(names: readonly string[], flags: HuntFlags): Promise<num
   const findings = await huntAll(targets, { runs, jobs, runLimitMs, onFinding });
   const command = ['npx detcd bugs hunt', ...names, `--seeds ${runs}`].join(' ');
   const result: HuntReport = { date: new Date().toISOString().slice(0, 10), command, findings };
-  if (record !== undefined) writeRecord(record, names.length === 0 ? result : mergeHuntResults(hunted, findings));
+  if (record !== undefined)
+    writeRecord(record, names.length === 0 ? result : mergeHuntResults(hunted, findings));
   const foundCount = findings.filter(({ found }) => found !== null).length;
   const verdict = foundCount === findings.length ? 'passed' : 'failed';
   const reason = `found ${foundCount} of ${plural(findings.length, 'injected bug')}`;

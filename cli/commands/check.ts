@@ -72,7 +72,9 @@ export function defineCheck(command: CliCommand): void {
     )
     .argument('<FILE...>', 'histories, or one scenario with --determinism')
     .addOption(
-      new Option('--model <NAME>', 'the model to check against (default: inferred from the file)').choices(modelNames),
+      new Option('--model <NAME>', 'the model to check against (default: inferred from the file)').choices(
+        modelNames,
+      ),
     )
     .addOption(
       new Option(
@@ -92,9 +94,7 @@ export function defineCheck(command: CliCommand): void {
     .optionsGroup('Determinism:')
     .addOption(new Option('--determinism', 'check a scenario instead of histories').conflicts(historyFlags))
     .addOptions(runOptions())
-    .exitCodes(
-      '0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE',
-    )
+    .exitCodes('0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE')
     .runs((files: string[], flags: CheckFlags) =>
       (flags.determinism ? checkDeterminism : checkFiles)(files, flags),
     );
@@ -124,7 +124,9 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
     throw new UsageError(`detcd check: --${misplaced} applies only with --determinism.`);
   const [first] = files;
   if (first !== undefined && !existsSync(first) && findScenario(first) !== undefined) {
-    throw new UsageError(`detcd check: ${first} is a scenario, not a history. Add --determinism, or use \`detcd run\`.`);
+    throw new UsageError(
+      `detcd check: ${first} is a scenario, not a history. Add --determinism, or use \`detcd run\`.`,
+    );
   }
   const { model, keys } = flags;
   const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
@@ -158,7 +160,8 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
   };
   if (page !== undefined) writePage(page, checked, refused);
   // A file that could not be read was not checked, so the whole cannot have passed.
-  const verdict = total.violation > 0 ? 'failed' : total.unknown + total.refused > 0 ? 'inconclusive' : 'passed';
+  const verdict =
+    total.violation > 0 ? 'failed' : total.unknown + total.refused > 0 ? 'inconclusive' : 'passed';
   if (json) printJson({ files: results, total });
   else if (files.length > 1 || (flags.explain === true && verdict === 'failed')) {
     const unreadable = refused.length === 0 ? '' : `, ${refused.length} could not be checked`;

@@ -54,7 +54,11 @@ function comparisonNamed(name: string): Comparison {
 }
 
 /** Prints each row as soon as it is computed, which is why the first column has a fixed width. */
-function show({ description: sentence, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
+function show(
+  { description: sentence, columns, rows }: Comparison,
+  seeds: readonly string[],
+  machines?: number,
+): void {
   const style = styleFor(process.stdout);
   const line = (cells: readonly string[]): string =>
     cells

@@ -21,7 +21,11 @@ interface Format {
 
 /** The output formats. The first whose extension matches is used. */
 const formats: readonly Format[] = [
-  { extension: '.detcd', description: 'a trace', chunks: (file) => [gzipSync(encodeRunFile(file), { level: 6 })] },
+  {
+    extension: '.detcd',
+    description: 'a trace',
+    chunks: (file) => [gzipSync(encodeRunFile(file), { level: 6 })],
+  },
   { extension: '.jsonl.gz', description: 'JSON lines, gzipped', chunks: gzippedLines },
   { extension: '.jsonl', description: 'JSON lines', chunks: jsonLines },
   { extension: '.json', description: 'a Chrome trace, for Perfetto', chunks: chromeTrace },
@@ -59,7 +63,8 @@ function convert(from: string, to: string, flags: JsonFlags): number {
     digest: file.info.digest,
   };
   if (flags.json === true) printJson(result);
-  else print(`${to}: ${format.description}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
+  else
+    print(`${to}: ${format.description}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
   return exitCodes.passed;
 }
 

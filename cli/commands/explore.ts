@@ -143,7 +143,9 @@ function printExplored(found: ExploreResult, search: ExhaustiveSearch): void {
   print(formatRow('members', String(search.members)));
   print(formatRow('depth', `${found.depth} of ${search.depth} fully explored`));
   print(formatRow('states', `${grouped(states)} distinct, ${grouped(found.frontier)} of them at that depth`));
-  print(formatRow('actions', `${grouped(transitions)}, of which ${grouped(duplicates)} led to a known state`));
+  print(
+    formatRow('actions', `${grouped(transitions)}, of which ${grouped(duplicates)} led to a known state`),
+  );
   print(formatRow('took', `${(search.wallMs / 1000).toFixed(1)} s`));
   for (const bug of search.unreached)
     print(formatRow('not reached', `${bug}: this search never executes its code; try --guided SCENARIO`));
@@ -179,7 +181,8 @@ function runGuided(flags: ExploreFlags, name: string): number {
       seed,
       guided,
       shouldContinue: (done) => (runs === undefined ? budget.hasTimeLeft : done < runs),
-      onRun: (progress) => budget.show(`${plural(progress.runs, 'run')}, ${plural(progress.states, 'state')}`),
+      onRun: (progress) =>
+        budget.show(`${plural(progress.runs, 'run')}, ${plural(progress.states, 'state')}`),
     });
     budget.clear();
     return covered;
@@ -225,7 +228,10 @@ function runGuided(flags: ExploreFlags, name: string): number {
       const path = traces.get(signature);
       if (path !== undefined) print(formatRow('reproduce', replayCommand(path, info, { scenario: name })));
     }
-    const runs = plural(parts.reduce((sum, [, part]) => sum + part.runs, 0), 'run');
+    const runs = plural(
+      parts.reduce((sum, [, part]) => sum + part.runs, 0),
+      'run',
+    );
     print('');
     print(
       failures.size === 0

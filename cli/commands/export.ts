@@ -167,7 +167,9 @@ const modeDescriptions: Readonly<Record<ImageMode, string>> = {
 function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, { info }: RunFile): void {
   const style = styleFor(process.stdout);
   const when = `${info.scenario} seed ${info.seed} at ${seconds(atNs)}`;
-  print(`${style(`n${member} of ${when}`, 'bold')}, ${modeDescriptions[mode]}${wasUp ? '' : ' (it was down)'}`);
+  print(
+    `${style(`n${member} of ${when}`, 'bold')}, ${modeDescriptions[mode]}${wasUp ? '' : ' (it was down)'}`,
+  );
   const width = Math.max(0, ...image.files.map(({ path }) => path.length));
   for (const { path, bytes } of image.files)
     print(`  ${path.padEnd(width)}  ${plural(bytes.length, 'byte')}`);

@@ -82,9 +82,7 @@ export function defineFleet(command: CliCommand): void {
     .option('--fleet <NAME>', "the fleet's name in that database (default: DETCD_FLEET, else main)")
     .json()
     .withSubcommands()
-    .exitCodes(
-      '0 done; 1 from report: a failure is open; 2 a usage or database error',
-    );
+    .exitCodes('0 done; 1 from report: a failure is open; 2 a usage or database error');
   const add = (usage: string, description: string, handler: Handler): CliCommand => {
     const subcommand = command.command(usage).description(description);
     return subcommand.runs(() => runSession(handler, subcommand.args, subcommand.optsWithGlobals()));

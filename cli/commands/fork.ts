@@ -17,7 +17,10 @@ import {
   runOptions,
   saveRun,
   type TraceFlags,
-  traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+  traceOptions,
+  type VerboseFlags,
+  verboseOption,
+} from '../shared/flags.ts';
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
 import { grouped, seconds, styleFor } from '../../sim/api/format.ts';
 import { runExitCode } from '../../sim/api/verdict.ts';
@@ -117,7 +120,10 @@ function parseFaults(
  * Returns the given faults that the run did not record because they did not apply, such as a crash of a
  * member that is already down, or a disk fault that the fault atlas rejects.
  */
-function withoutEffect(given: readonly ScheduledFault[], { faultSchedule }: RunInfo): readonly ScheduledFault[] {
+function withoutEffect(
+  given: readonly ScheduledFault[],
+  { faultSchedule }: RunInfo,
+): readonly ScheduledFault[] {
   // Sorted, so that the order in which the user wrote the fields does not matter.
   const keyOf = (each: ScheduledFault): string =>
     JSON.stringify(Object.entries(each).toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -181,8 +187,13 @@ function finish(
     const firstEvent = at < file.trace.length ? formatEvent(file, at) : 'the fork ends there';
     const rows = [
       formatRow('fork', `${name}, at ${seconds(atNs)} of the run with digest ${original.info.digest}`),
-      formatRow('differs', same ? 'nowhere: it is the same run' : `from event ${grouped(at)} on: ${firstEvent}`),
-      ...withoutEffect(given, file.info).map((each) => formatRow('no effect', formatScheduledFault(each, file.info))),
+      formatRow(
+        'differs',
+        same ? 'nowhere: it is the same run' : `from event ${grouped(at)} on: ${firstEvent}`,
+      ),
+      ...withoutEffect(given, file.info).map((each) =>
+        formatRow('no effect', formatScheduledFault(each, file.info)),
+      ),
     ];
     const footer = formatFooter(written && replayCommand(written.trace, file.info, named), written);
     print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));

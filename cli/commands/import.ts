@@ -26,16 +26,17 @@ export function defineImport(command: CliCommand): void {
       "Starts simulated members from copies of data directories, runs a scenario on them and reports as\n\`detcd run\` does. A single directory runs as a one-member cluster, as with etcd's --force-new-cluster.\nSeveral directories must cover all members of one cluster. The directories are not modified.",
     )
     .argument('<DIR...>')
-    .option(
-      '--scenario <NAME>',
-      'the scenario to run; its clients use their own keys',
-      'calm-days',
-    )
+    .option('--scenario <NAME>', 'the scenario to run; its clients use their own keys', 'calm-days')
     .option(
       '--check',
       'only report what the directories hold, whether members can start, and whether they agree',
     )
-    .addOptions([...runOptions('members'), ...outputOptions('import-SCENARIO-SEED'), historyOption(), verboseOption()])
+    .addOptions([
+      ...runOptions('members'),
+      ...outputOptions('import-SCENARIO-SEED'),
+      historyOption(),
+      verboseOption(),
+    ])
     .json()
     .exitCodes(
       "0 PASSED (with --check: the members can start and agree), 1 FAILED or a member can't start, 2 usage error, 3 INCONCLUSIVE",
@@ -183,7 +184,10 @@ function openDirectories(request: RunRequest, imports: readonly ImportedMember[]
   return { kind: 'refused', message: `${path}: ${message}` };
 }
 
-function hasOpened(member: Member | null | undefined, { inspection: examined }: ImportedMember): member is Member {
+function hasOpened(
+  member: Member | null | undefined,
+  { inspection: examined }: ImportedMember,
+): member is Member {
   if (member === null || member === undefined || member.store === null) return false;
   return member.appliedIndex >= examined.wal.hardState.commit;
 }

@@ -48,5 +48,7 @@ function printGroups(scenarios: typeof listedScenarios, describe: boolean): void
         print(wrapped(description, '    '));
       }
   }
-  print(`\n${plural(scenarios.length, 'scenario')}. \`detcd run NAME\` runs one, and \`detcd list WORD\` searches.`);
+  print(
+    `\n${plural(scenarios.length, 'scenario')}. \`detcd run NAME\` runs one, and \`detcd list WORD\` searches.`,
+  );
 }

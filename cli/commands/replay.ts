@@ -49,7 +49,12 @@ function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly insp
   return same ? runExitCode(file.info.verdict) : exitCodes.failed;
 }
 
-function printComparison(path: string, recorded: RunFile, replayed: RunFile, { verbose }: VerboseFlags): void {
+function printComparison(
+  path: string,
+  recorded: RunFile,
+  replayed: RunFile,
+  { verbose }: VerboseFlags,
+): void {
   const style = styleFor(process.stdout);
   const { digest, build } = recorded.info;
   if (replayed.info.digest === digest) {

@@ -9,7 +9,15 @@ import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { type OutputFlags, outputOptions, type RunFlags, runOptions, saveRun, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+import {
+  type OutputFlags,
+  outputOptions,
+  type RunFlags,
+  runOptions,
+  saveRun,
+  type VerboseFlags,
+  verboseOption,
+} from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped, Progress, styleFor } from '../../sim/api/format.ts';
 import { failureReason } from '../../sim/api/errors.ts';
@@ -66,7 +74,8 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs]);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const reproduce = reproduceCommand(file.info, labels);
-  if (json) printJson({ ...labels.json, ...file.info, wallMs: Math.round(wallMs), files: written, reproduce });
+  if (json)
+    printJson({ ...labels.json, ...file.info, wallMs: Math.round(wallMs), files: written, reproduce });
   else {
     const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
     const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];

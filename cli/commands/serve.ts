@@ -52,7 +52,11 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => (end = resolve));
   // Import lazily, because loading gRPC takes longer than most other commands take to run.
-  const { serve: startServing, handleConnectionError, describeErrorWithLocation } = await import('../../core/serve/serve.ts');
+  const {
+    serve: startServing,
+    handleConnectionError,
+    describeErrorWithLocation,
+  } = await import('../../core/serve/serve.ts');
   process.on('uncaughtException', (error) => {
     if (handleConnectionError(error)) return;
     writeLog(`detcd ${name}: stopped by an internal error: ${describeErrorWithLocation(error)}\n`);

@@ -58,9 +58,7 @@ export function defineShrink(command: CliCommand): void {
     .option('--check <ID>', 'keep the violation of this property (default: the first one reported)')
     .addOptions([...outputOptions('shrunk-SCENARIO-SEED'), ...runOptions(), ...traceOptions()])
     .json()
-    .exitCodes(
-      '0 a shrunk run was found, 1 the run has no such violation, 2 usage error',
-    )
+    .exitCodes('0 a shrunk run was found, 1 the run has no such violation, 2 usage error')
     .runs(shrinkRun);
 }
 
@@ -143,13 +141,15 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
     print(`  and ${plural(left.length - linesShown, 'more line')}; see the report`);
   print('');
   print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
-  for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written)) print(line);
+  for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written))
+    print(line);
   return exitCodes.passed;
 }
 
 /** Describes why the search ended: the run is minimal, or the time ran out. */
 function outcomeText({ exhausted, accepted }: ShrinkResult): string {
-  if (exhausted && accepted === 0) return 'The run was already minimal: removing any single part loses the violation.';
+  if (exhausted && accepted === 0)
+    return 'The run was already minimal: removing any single part loses the violation.';
   if (exhausted) return 'Nothing more can be removed.';
   return accepted === 0
     ? 'The time ran out before anything could be removed. Try a longer --time.'

@@ -354,7 +354,10 @@ interface SessionLimits {
 }
 
 /** `134/210 runs  312 seeds/min  15 s left  2 failed` */
-export function progressLine({ results: made, elapsedMs }: CampaignState, { runs, timeMs }: SessionLimits): string {
+export function progressLine(
+  { results: made, elapsedMs }: CampaignState,
+  { runs, timeMs }: SessionLimits,
+): string {
   const failed = made.filter((run) => !run.passed && !run.canary).length;
   const of = Number.isFinite(runs)
     ? `${grouped(made.length)}/${grouped(runs)} runs`

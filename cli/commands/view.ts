@@ -38,7 +38,9 @@ async function view(
 ): Promise<number> {
   if (path !== undefined && !existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
   const content =
-    path === undefined ? startPage : await (/\.[cm]?[jt]s$/.test(path) ? liveContent(path) : traceContent(path));
+    path === undefined
+      ? startPage
+      : await (/\.[cm]?[jt]s$/.test(path) ? liveContent(path) : traceContent(path));
   const handler = requireAllowedHost(
     { fix: 'Use localhost or 127.0.0.1.' },
     ({ method, url = '' }, response) => {
@@ -74,7 +76,8 @@ function traceContent(path: string): ViewerContent {
   const address = `trace/${basename(trace).replaceAll(/[^\w.-]/g, '_')}`;
   return {
     hash: `#trace=${encodeURIComponent(address)}`,
-    bodyOf: (requestPath) => (requestPath === `/${address}` ? readFile(trace).catch(() => null) : readViewerFile(requestPath)),
+    bodyOf: (requestPath) =>
+      requestPath === `/${address}` ? readFile(trace).catch(() => null) : readViewerFile(requestPath),
   };
 }
 

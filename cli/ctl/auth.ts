@@ -65,7 +65,9 @@ const removeUser: CtlCommand = {
   async run(ctl, { words }) {
     const name = userNameArgument(words, 'delete');
     const client = await ctl.connect();
-    ctl.show(confirmationOutput(`User ${name} deleted`, await client.call('user_delete', { name: fromText(name) })));
+    ctl.show(
+      confirmationOutput(`User ${name} deleted`, await client.call('user_delete', { name: fromText(name) })),
+    );
   },
 };
 
@@ -105,9 +107,7 @@ const passwd: CtlCommand = {
   name: 'user passwd',
   usage: '[flags] NAME',
   summary: "changes a user's password",
-  flags: [
-    boolFlag('interactive', 'prompt for the password; if false, read it from stdin', 'true'),
-  ],
+  flags: [boolFlag('interactive', 'prompt for the password; if false, read it from stdin', 'true')],
   async run(ctl, { words }) {
     const name = userNameArgument(words, 'passwd');
     const password = await promptPassword(ctl, name);

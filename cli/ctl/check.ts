@@ -75,8 +75,7 @@ function perfCommand(loads: Readonly<Record<string, CheckLoad>>): CtlCommand {
   return {
     name: 'check perf',
     usage: '[flags]',
-    summary:
-      'writes for a minute, then checks throughput, maximum latency and standard deviation',
+    summary: 'writes for a minute, then checks throughput, maximum latency and standard deviation',
     flags: checkFlags('/etcdctl-check-perf/', 'writes per second: s 150, m 1000, l 8000, xl 15000'),
     async run(ctl) {
       const load = loadOf(ctl, loads);

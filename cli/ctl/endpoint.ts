@@ -135,8 +135,7 @@ const hashKv: CtlCommand = {
 const defrag: CtlCommand = {
   name: 'defrag',
   usage: '[flags]',
-  summary:
-    'defragments the database of each endpoint, or of an offline data directory',
+  summary: 'defragments the database of each endpoint, or of an offline data directory',
   flags: [clusterFlag, textFlag('data-dir', 'the data directory of a stopped member')],
   async run(ctl) {
     const directory = ctl.flags.text('data-dir');

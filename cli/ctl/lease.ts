@@ -16,7 +16,15 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag } from './flags.ts';
 import { parseInt64 } from './go_values.ts';
-import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, messageOutput } from './output.ts';
+import {
+  fieldLine,
+  headerFields,
+  join,
+  lines,
+  quotedFieldLine,
+  type CtlOutput,
+  messageOutput,
+} from './output.ts';
 import { goJsonMembers } from './go_json.ts';
 import { leaseHex } from './go_format.ts';
 import { leaseIdOf, readValue } from './arguments.ts';
@@ -125,7 +133,8 @@ const keepAlive: CtlCommand = {
     for (;;) {
       const ttl = await renew(client, ctl, ID);
       if (ttl === null) {
-        if (ctl.flags.text('write-out') === 'simple') ctl.println(`lease ${leaseHex(ID)} expired or revoked.`);
+        if (ctl.flags.text('write-out') === 'simple')
+          ctl.println(`lease ${leaseHex(ID)} expired or revoked.`);
         return;
       }
       if (await isInterruptedWithin(ctl, (ttl * 1000) / 3)) return;

@@ -178,7 +178,11 @@ function confirmation(
 }
 
 function addedOutput(response: MemberAddResponse): CtlOutput {
-  return messageOutput(schema.memberAddResponse, response, confirmation(response.member.ID, 'added to', response));
+  return messageOutput(
+    schema.memberAddResponse,
+    response,
+    confirmation(response.member.ID, 'added to', response),
+  );
 }
 
 function removedOutput(id: bigint, response: MemberRemoveResponse): CtlOutput {

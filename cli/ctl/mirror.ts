@@ -80,8 +80,7 @@ async function copyChanges(
 export const makeMirror: CtlCommand = {
   name: 'make-mirror',
   usage: '[flags] DESTINATION',
-  summary:
-    'mirrors all keys, or a prefix, to the cluster at DESTINATION until interrupted',
+  summary: 'mirrors all keys, or a prefix, to the cluster at DESTINATION until interrupted',
   flags: [
     textFlag('dest-cacert', 'CA bundle for verifying the destination (PEM)'),
     textFlag('dest-cert', 'client certificate for the destination (PEM)'),

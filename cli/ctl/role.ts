@@ -11,7 +11,15 @@ import { prefixEnd } from '../../core/client/keys.ts';
 import type { CtlCommand } from './command.ts';
 import { badArgs } from './failure.ts';
 import { boolFlag, type FlagValues } from './flags.ts';
-import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, messageOutput } from './output.ts';
+import {
+  fieldLine,
+  headerFields,
+  join,
+  lines,
+  quotedFieldLine,
+  type CtlOutput,
+  messageOutput,
+} from './output.ts';
 import { goQuote } from './go_format.ts';
 import { openRange } from './arguments.ts';
 import * as schema from '../../core/api/auth.ts';
@@ -30,7 +38,9 @@ const addRole: CtlCommand = {
   async run(ctl, { words }) {
     const role = roleArgument(words, 'add');
     const client = await ctl.connect();
-    ctl.show(confirmationOutput(`Role ${role} created`, await client.call('role_add', { name: fromText(role) })));
+    ctl.show(
+      confirmationOutput(`Role ${role} created`, await client.call('role_add', { name: fromText(role) })),
+    );
   },
 };
 
@@ -41,7 +51,9 @@ const removeRole: CtlCommand = {
   async run(ctl, { words }) {
     const role = roleArgument(words, 'delete');
     const client = await ctl.connect();
-    ctl.show(confirmationOutput(`Role ${role} deleted`, await client.call('role_delete', { role: fromText(role) })));
+    ctl.show(
+      confirmationOutput(`Role ${role} deleted`, await client.call('role_delete', { role: fromText(role) })),
+    );
   },
 };
 

@@ -84,15 +84,10 @@ function foundersOf(flags: FlagValues): readonly NamedPeer[] {
 const restore: CtlCommand = {
   name: 'snapshot restore',
   usage: '[flags] FILE',
-  summary:
-    'creates a data directory for a new cluster from a snapshot; run it once per member',
+  summary: 'creates a data directory for a new cluster from a snapshot; run it once per member',
   flags: [
     textFlag('data-dir', 'the directory to create (default: NAME.etcd)'),
-    textFlag(
-      'initial-advertise-peer-urls',
-      "this member's peer URLs",
-      'http://localhost:2380',
-    ),
+    textFlag('initial-advertise-peer-urls', "this member's peer URLs", 'http://localhost:2380'),
     textFlag('initial-cluster', 'the members, NAME=URL,NAME=URL', 'default=http://localhost:2380'),
     textFlag('initial-cluster-token', 'distinguishes clusters that have the same URLs', 'etcd-cluster'),
     textFlag('name', "this member's name", 'default'),

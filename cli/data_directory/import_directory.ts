@@ -59,7 +59,11 @@ function readOne(command: string, path: string): ImportedMember {
   }
   const { disk } = place;
   try {
-    return { path, inspection: inspectDirectory(disk), directory: readDirectory(disk, dumpWal(disk, place.wal)) };
+    return {
+      path,
+      inspection: inspectDirectory(disk),
+      directory: readDirectory(disk, dumpWal(disk, place.wal)),
+    };
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof WalError)) throw error;
     throw new UsageError(`detcd ${command}: ${path}: ${error.message}`);

@@ -128,7 +128,10 @@ export class BuildWorkspace {
   }
 
   /** Throws BuildHashMismatchError if the tarball was modified. */
-  async unpack({ name, sha256, tarball }: Omit<Build, 'package'>, signal?: AbortSignal): Promise<UnpackedBuild> {
+  async unpack(
+    { name, sha256, tarball }: Omit<Build, 'package'>,
+    signal?: AbortSignal,
+  ): Promise<UnpackedBuild> {
     const found = hash('sha256', tarball);
     if (found !== sha256)
       throw new BuildHashMismatchError(

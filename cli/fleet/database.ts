@@ -209,7 +209,9 @@ export class Database {
       from pg_namespace n where nspname ~ '^detcd_[a-z0-9]+$'`);
     const own = schemas.find((each) => each.name === name);
     if (own?.marked === false)
-      throw new UsageError(`${place}: the schema detcd_${name} exists but is not a fleet: choose another --fleet.`);
+      throw new UsageError(
+        `${place}: the schema detcd_${name} exists but is not a fleet: choose another --fleet.`,
+      );
     if (own === undefined) {
       const others = schemas.map((each) => each.name).join(', ') || 'none';
       if (Boss === null)

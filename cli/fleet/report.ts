@@ -20,7 +20,9 @@ const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 
 export async function failuresOf(sql: Sql, only: number | null = null): Promise<FleetFailure[]> {
   const nameOf = (column: string): string => `(select name from fleet.builds where id = ${column})`;
-  const rows = await sql<Omit<FleetFailure, 'reproduce'> & { scenario: string; seed: number; flags: string[] }>(
+  const rows = await sql<
+    Omit<FleetFailure, 'reproduce'> & { scenario: string; seed: number; flags: string[] }
+  >(
     `select f.id, sentence as message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
      from fleet.failures f join fleet.strands s on s.id = strand join fleet.campaigns c on c.id = campaign
@@ -77,7 +79,12 @@ export function failureLines({
   const head = `failure ${id}, ${plural(seeds, 'seed')}: ${message}`;
   if (closedBy !== null) return [head, `  closed by ${closedBy}`];
   const faultLines = shrunk.slice(0, limits.shrunkLines).map((line) => `    ${line}`);
-  return [head, `  in ${build}; first bad: ${firstBad ?? 'not known yet'}`, ...faultLines, `  reproduce: ${reproduce}`];
+  return [
+    head,
+    `  in ${build}; first bad: ${firstBad ?? 'not known yet'}`,
+    ...faultLines,
+    `  reproduce: ${reproduce}`,
+  ];
 }
 
 export function statusLines({ name, jobs, machines, campaigns, failures }: FleetReport): string[] {

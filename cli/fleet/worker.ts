@@ -80,11 +80,15 @@ export class FleetWorker {
   }
 
   async work(): Promise<void> {
-    const timer = setInterval(() => void this.runMaintenance().catch(() => undefined), (jobLeaseSeconds * 1000) / 3);
+    const timer = setInterval(
+      () => void this.runMaintenance().catch(() => undefined),
+      (jobLeaseSeconds * 1000) / 3,
+    );
     try {
       await Promise.all(Array.from({ length: this.settings.jobs }, () => this.takeJobs()));
     } catch (error) {
-      if (this.leasedJobs.size > 0) await this.db.boss.fail(queueName, [...this.leasedJobs]).catch(() => undefined);
+      if (this.leasedJobs.size > 0)
+        await this.db.boss.fail(queueName, [...this.leasedJobs]).catch(() => undefined);
       if (!this.settings.signal.aborted) throw error;
     } finally {
       clearInterval(timer);
@@ -157,14 +161,17 @@ export class FleetWorker {
     this.settings.log(reason);
     if (data.kind !== 'seeds') {
       if (retryCount < (data.kind === 'tell' ? notifyTriesMax : triesMax)) return null;
-      return data.kind === 'examine' ? (sql) => enqueueTasks(this.db, sql, { ...data, kind: 'tell' }) : nothing;
+      return data.kind === 'examine'
+        ? (sql) => enqueueTasks(this.db, sql, { ...data, kind: 'tell' })
+        : nothing;
     }
     const [noted] = await this.sql<{ troubles: number }>(
       'update fleet.campaigns set trouble = $2, troubles = troubles + 1 where id = $1 returning troubles',
       data.campaign,
       reason,
     );
-    const isHopeless = error instanceof BuildHashMismatchError || Math.min(retryCount, noted?.troubles ?? 0) >= triesMax;
+    const isHopeless =
+      error instanceof BuildHashMismatchError || Math.min(retryCount, noted?.troubles ?? 0) >= triesMax;
     return isHopeless ? (sql) => stop(sql, data.campaign) : null;
   }
 
@@ -302,7 +309,9 @@ export class FleetWorker {
     // The URL is a secret, and fetch errors would include it.
     const response = await fetch(webhook, call).catch(() => null);
     if (response?.ok !== true)
-      throw new Error(`the webhook ${response === null ? "can't be reached" : `returned ${response.status}`}`);
+      throw new Error(
+        `the webhook ${response === null ? "can't be reached" : `returned ${response.status}`}`,
+      );
     return nothing;
   }
 }

@@ -26,7 +26,11 @@ interface DescribedOperation {
 const nsPerLine = 1_000_000;
 
 /** Returns the run file, or null if the history has no operations to draw (recipes, or only watches). */
-export function historyTimeline(name: string, recorded: ParsedHistory, judgement: HistoryCheckResult): RunFile | null {
+export function historyTimeline(
+  name: string,
+  recorded: ParsedHistory,
+  judgement: HistoryCheckResult,
+): RunFile | null {
   const described = describeOperations(recorded, judgement.model);
   if (described.length === 0) return null;
   const clientOf = ({ client, process }: Operation<unknown, unknown>): string =>
@@ -64,18 +68,18 @@ function describeOperations(recorded: ParsedHistory, model: string): readonly De
     return callsOf(recorded.jepsen, model).map((operation) => {
       const { input, outcome } = operation;
       const request = formatCall(input, undefined);
-      if (outcome.status !== 'ok') return { operation, asked: request, answer: outcome.status };
+      if (outcome.status !== 'ok') return { operation, request, response: outcome.status };
       const whole = formatCall(input, outcome.output);
       return {
         operation,
-        asked: request,
-        answer: whole === request ? 'done' : `= ${whole.slice(`:${input.f} `.length)}`,
+        request,
+        response: whole === request ? 'done' : `= ${whole.slice(`:${input.f} `.length)}`,
       };
     });
   return recorded.history.operations.map((operation) => {
     const { input, outcome } = operation;
     const response = outcome.status === 'ok' ? responseText(input, outcome.output) : outcome.status;
-    return { operation, asked: requestText(input), answer: response };
+    return { operation, request: requestText(input), response };
   });
 }
 

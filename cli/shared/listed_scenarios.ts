@@ -17,8 +17,18 @@ interface ListedScenario {
  * The catalogue as `detcd list` shows it. `tools/program.vite.config.mjs` evaluates this module at build time
  * and bundles only the data, because importing the scenarios would load the simulator.
  */
-export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...modelScenarios].map((scenario) => {
-  const { name, description, clients, durationMs, sometimes } = scenario;
-  const members = layoutOf(scenario).primary.members.length;
-  return { name, group: groupOf(name), description, members, clients, durationMs, sometimes: sometimes.map(({ goal }) => goal) };
-});
+export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...modelScenarios].map(
+  (scenario) => {
+    const { name, description, clients, durationMs, sometimes } = scenario;
+    const members = layoutOf(scenario).primary.members.length;
+    return {
+      name,
+      group: groupOf(name),
+      description,
+      members,
+      clients,
+      durationMs,
+      sometimes: sometimes.map(({ goal }) => goal),
+    };
+  },
+);

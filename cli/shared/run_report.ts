@@ -80,7 +80,8 @@ function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
   const idsWith = (wanted: CheckResult['status']): string[] =>
     verdict.checks.filter(({ status }) => status === wanted).map(({ id }) => id);
   if (name === 'failed') return formatVerdict(name, abridge(verdict.violations.map(({ id }) => id)), style);
-  if (name === 'inconclusive') return formatVerdict(name, `not decided: ${abridge(idsWith('unknown'))}`, style);
+  if (name === 'inconclusive')
+    return formatVerdict(name, `not decided: ${abridge(idsWith('unknown'))}`, style);
   const time = `${seconds(summary.virtualNs)} of virtual time`;
   const waived = idsWith('not guaranteed').length;
   const reason =
@@ -158,8 +159,11 @@ function diskRows({ verdict: { damage }, lanes }: RunInfo, verbose: boolean): st
   });
   const rows = [wrappedRow('disk faults', verbose ? members.join('; ') : abridge(members))];
   if (damage.safetyLostNs >= 0)
-    rows.push(formatRow('', `from ${seconds(damage.safetyLostNs)} on, more data could be lost than Raft tolerates`));
-  else if (damage.availabilityLost) rows.push(formatRow('', 'too many disks failed at once to form a quorum'));
+    rows.push(
+      formatRow('', `from ${seconds(damage.safetyLostNs)} on, more data could be lost than Raft tolerates`),
+    );
+  else if (damage.availabilityLost)
+    rows.push(formatRow('', 'too many disks failed at once to form a quorum'));
   const expected = verbose ? damage.expected : [];
   return [...rows, ...expected.map(({ message }) => wrappedRow('', `not guaranteed: ${message}`))];
 }
@@ -187,7 +191,13 @@ function checkRows(checks: readonly CheckResult[], verbose: boolean, style: Styl
   const groups = statusStyles
     .map((each) => ({ ...each, members: checks.filter(({ status }) => status === each.status) }))
     .filter(({ members }) => members.length > 0);
-  const shownMax = { passed: 0, 'not exercised': 0, 'not guaranteed': itemsShown, unknown: Infinity, violated: Infinity };
+  const shownMax = {
+    passed: 0,
+    'not exercised': 0,
+    'not guaranteed': itemsShown,
+    unknown: Infinity,
+    violated: Infinity,
+  };
   const listed = groups.flatMap(({ status, label, color, members }) =>
     members.slice(0, verbose ? Infinity : shownMax[status]).map(({ id, detail }) => {
       const suffix = detail === undefined ? '' : style(`  ${detail.message}`, 'dim');

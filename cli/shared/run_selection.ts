@@ -58,7 +58,9 @@ const scenarioExtensions = ['.ts', '.mts', '.js', '.mjs', '.cjs'];
 export function resolveRun(command: string, name: string, flags: RunFlags & TraceFlags): RunRequest {
   if (!namesTrace(name)) {
     if (flags.import !== undefined)
-      throw new UsageError(`detcd ${command}: --import applies only to a trace that \`detcd import\` recorded. Remove the flag.`);
+      throw new UsageError(
+        `detcd ${command}: --import applies only to a trace that \`detcd import\` recorded. Remove the flag.`,
+      );
     return scenarioRequest(name, flags);
   }
   const given = runFlagNames.find((flag) => flag in flags);

@@ -224,7 +224,11 @@ export class WireCodec<T> {
     }
   }
 
-  private begin(reader: ProtobufReader, above: PartialMessage | null, place: FieldCodec | null): PartialMessage {
+  private begin(
+    reader: ProtobufReader,
+    above: PartialMessage | null,
+    place: FieldCodec | null,
+  ): PartialMessage {
     // Multiple occurrences of an optional message are merged. For a oneof or required field, the last one
     // wins.
     const isPart = place !== null && !place.spec.repeated && place.spec.presence === 'optional';

@@ -244,7 +244,10 @@ function* typedCall<Kind extends RequestKind>(
   return narrowOutcome(kind, yield* perform<Outcome>({ kind: 'request', request, options }));
 }
 
-function narrowOutcome<Kind extends RequestKind>(kind: Kind, outcome: Outcome): Outcome<ResponseBodies[Kind]> {
+function narrowOutcome<Kind extends RequestKind>(
+  kind: Kind,
+  outcome: Outcome,
+): Outcome<ResponseBodies[Kind]> {
   if (outcome.status !== 'ok') return outcome;
   const bodies = outcome.response as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>;
   return { status: 'ok', response: bodies[kind] };

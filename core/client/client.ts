@@ -108,7 +108,9 @@ export class Client {
     }
   }
 
-  private beginWatchOrKeeper(effect: Extract<Effect, { kind: `watch${string}` | `keep${string}` }>): EffectStart {
+  private beginWatchOrKeeper(
+    effect: Extract<Effect, { kind: `watch${string}` | `keep${string}` }>,
+  ): EffectStart {
     const { watches, keepers } = this;
     switch (effect.kind) {
       case 'watch':

@@ -49,7 +49,14 @@ import {
   stepLocalMessageError,
   stepPeerNotFoundError,
 } from './raft.ts';
-import { applyConfChange, type ReadyTracker, hasReady, makeReadyTracker, type Ready, takeReady } from './ready.ts';
+import {
+  applyConfChange,
+  type ReadyTracker,
+  hasReady,
+  makeReadyTracker,
+  type Ready,
+  takeReady,
+} from './ready.ts';
 import { step, tick } from './step.ts';
 import { encodeConfChange, encodeConfChangeV2 } from './wire.ts';
 

@@ -279,7 +279,8 @@ function appendWork(
   snapshot: Snapshot | null,
   afterAppend: readonly Message[],
 ): Message | null {
-  if (entries.length === 0 && hardState === null && snapshot === null && afterAppend.length === 0) return null;
+  if (entries.length === 0 && hardState === null && snapshot === null && afterAppend.length === 0)
+    return null;
   // The storage acknowledgement goes last, so that the self-addressed MsgAppResp is stepped while its entries
   // are still in the unstable log.
   const stored = storedResponse(raft, snapshot);

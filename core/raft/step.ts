@@ -386,8 +386,10 @@ export function invalidMessageReason(raft: Raft, message: Message): string | nul
 function invalidAppendReason({ entries, index, logTerm, term }: AppMessage): string | null {
   let before = logTerm;
   for (const [i, entry] of entries.entries()) {
-    if (entry.index !== index + 1 + i) return `found entry ${entry.index} where entry ${index + 1 + i} was expected`;
-    if (entry.term < before) return `entry ${entry.index} of term ${entry.term} follows an entry of term ${before}`;
+    if (entry.index !== index + 1 + i)
+      return `found entry ${entry.index} where entry ${index + 1 + i} was expected`;
+    if (entry.term < before)
+      return `entry ${entry.index} of term ${entry.term} follows an entry of term ${before}`;
     before = entry.term;
   }
   return before > term ? `an entry of term ${before} in term ${term}` : null;

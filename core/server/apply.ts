@@ -236,7 +236,8 @@ export class Applier {
 
   private readAhead(entry: Entry): void {
     const { ids } = this.state;
-    if (entry.type === EntryType.confChangeV2) throw new ProtobufError('unsupported ConfChangeV2 entry (joint consensus)');
+    if (entry.type === EntryType.confChangeV2)
+      throw new ProtobufError('unsupported ConfChangeV2 entry (joint consensus)');
     if (entry.type === EntryType.confChange)
       new Membership(ids).check(confChangeOf(entry, ids) as ConfChange);
     else if (entry.data.length > 0) {
@@ -325,7 +326,8 @@ function checkReadable(read: RaftEntry): void {
     if (isPathTooLong(request.path)) throw new ProtobufError('a v2 path has too many levels');
   } else if (read.kind === 'v3' && isAuthRequest(read.request)) {
     // The name would exceed the backend's maximum key size.
-    if (validateRequest(read.request) === errors.requestTooLarge) throw new ProtobufError('a user or role name is too long');
+    if (validateRequest(read.request) === errors.requestTooLarge)
+      throw new ProtobufError('a user or role name is too long');
   }
 }
 

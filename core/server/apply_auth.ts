@@ -52,7 +52,11 @@ export function checkAuth(
 }
 
 /** Checks an RPC whose required access level does not depend on the request's contents. */
-export function checkRight(auth: AuthStore, info: AuthInfo | null, needs: RequiredPermission): AuthErrorName | null {
+export function checkRight(
+  auth: AuthStore,
+  info: AuthInfo | null,
+  needs: RequiredPermission,
+): AuthErrorName | null {
   if (!auth.enabled || needs === 'nothing') return null;
   return needs === 'user' ? auth.checkUser(info) : auth.checkAdmin(info);
 }
@@ -295,7 +299,10 @@ export function applyAuthRequest(auth: AuthStore, request: AuthRequest, revision
   }
 }
 
-function toResponse<Value>(result: AuthResult<Value>, respond: (value: Value) => ClientResponse): ClientResponse {
+function toResponse<Value>(
+  result: AuthResult<Value>,
+  respond: (value: Value) => ClientResponse,
+): ClientResponse {
   return result.kind === 'refused' ? errors[result.error] : respond(result.value);
 }
 

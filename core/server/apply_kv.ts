@@ -71,7 +71,9 @@ function applyRange(store: MvccStore, range: RangeRequest): ClientResponse {
   const error = checkRevision(store, range.revision ?? 0);
   if (error !== null) return revisionErrors[error];
   const response = executeRange(store, range);
-  return pairsBytes(response.kvs) > rangeResponseBytesMax ? errors.responseTooLarge : { kind: 'range', range: response };
+  return pairsBytes(response.kvs) > rangeResponseBytesMax
+    ? errors.responseTooLarge
+    : { kind: 'range', range: response };
 }
 
 const revisionErrors: { readonly [Error in 'compacted' | 'future']: ErrorResponse } = {
@@ -193,7 +195,9 @@ function applyPut(txn: WriteTxn, request: PutRequest): PutResponse {
   const keepsSomething = request.ignore_value === true || request.ignore_lease === true;
   const before: KeyValue | undefined =
     keepsSomething || request.prev_kv === true ? txn.range(keyRange(request.key)).kvs[0] : undefined;
-  const kept = keepsSomething ? assertDefined(before, 'the existing pair for a put with ignore_value or ignore_lease') : undefined;
+  const kept = keepsSomething
+    ? assertDefined(before, 'the existing pair for a put with ignore_value or ignore_lease')
+    : undefined;
   const value = request.ignore_value === true ? kept?.value : request.value;
   const lease = request.ignore_lease === true ? kept?.lease : request.lease;
   const revision = txn.put(request.key, value ?? emptyByteString, lease ?? noLease);
@@ -413,7 +417,8 @@ type WorkStep = Exclude<TxnStep, { readonly kind: 'begin' | 'end' }>;
 
 /** Executes one step. If `needsResponse` is false, it skips reads and performs only writes. */
 function runStep(txn: WriteTxn, step: WorkStep, needsResponse: boolean): ResponseOp | null {
-  if (step.kind === 'range') return needsResponse ? { kind: 'range', range: executeRange(txn, step.range) } : null;
+  if (step.kind === 'range')
+    return needsResponse ? { kind: 'range', range: executeRange(txn, step.range) } : null;
   if (step.kind === 'put') {
     const put = needsResponse || step.put.prev_kv !== true ? step.put : { ...step.put, prev_kv: false };
     return { kind: 'put', put: applyPut(txn, put) };

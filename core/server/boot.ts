@@ -429,17 +429,22 @@ interface StandaloneLog {
  * one if needed (etcd: restartAsStandaloneNode). Entries committed only on other members are lost, so use
  * this only when the quorum is permanently gone.
  */
-function forceStandalone(config: MemberConfig, recovered: RecoveredWal, snapshot: Snapshot | null): StandaloneLog {
+function forceStandalone(
+  config: MemberConfig,
+  recovered: RecoveredWal,
+  snapshot: Snapshot | null,
+): StandaloneLog {
   const { hardState, wal } = recovered;
   const committed = recovered.entries.filter(({ index }) => index <= hardState.commit);
   const last = committed.at(-1)?.index ?? snapshot?.metadata.index ?? 0;
-  const added = standaloneConfChanges(config, membersOf(config, snapshot, committed)).map((change, position) =>
-    makeEntry(
-      hardState.term,
-      last + 1 + position,
-      EntryType.confChange,
-      encodeConfChange(change, config.ids),
-    ),
+  const added = standaloneConfChanges(config, membersOf(config, snapshot, committed)).map(
+    (change, position) =>
+      makeEntry(
+        hardState.term,
+        last + 1 + position,
+        EntryType.confChange,
+        encodeConfChange(change, config.ids),
+      ),
   );
   const alone = { ...hardState, commit: last + added.length };
   if (added.length > 0) wal.save(alone, added);

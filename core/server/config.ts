@@ -137,8 +137,10 @@ export const failpointSites: readonly FailpointSite[] = [
 
 /** etcd's failpoints that detcd does not have, with the reason. */
 export const absentFailpoints: Readonly<Record<string, string>> = {
-  raftDropHeartbeat: 'drops messages instead of crashing the process: the simulated network can drop any message',
-  beforeWriteMetaError: 'fails a write instead of crashing the process: the simulated disk can fail any write',
+  raftDropHeartbeat:
+    'drops messages instead of crashing the process: the simulated network can drop any message',
+  beforeWriteMetaError:
+    'fails a write instead of crashing the process: the simulated disk can fail any write',
 };
 
 export function isFailpointSite(name: string): name is FailpointSite {

@@ -382,7 +382,9 @@ export class VersionMonitor {
     const { membership } = context.state;
     const members = membership.list();
     if (!isLeader(context) || !members.every(({ id }) => this.versions.has(id))) return;
-    const known = members.every(({ id }) => isSameMinorVersion(this.versions.get(id) ?? null, clusterVersion));
+    const known = members.every(({ id }) =>
+      isSameMinorVersion(this.versions.get(id) ?? null, clusterVersion),
+    );
     if (known && membership.version !== clusterVersion) this.propose(clusterVersion);
     else if (!known && membership.version === null) this.propose(minClusterVersion);
   }

@@ -178,10 +178,7 @@ function hasQuorumAfterPromote(context: RequestContext): boolean {
 }
 
 /** Counts the members that have been connected for the whole health interval, including this one. */
-function countConnected(
-  { config, links, ports }: RequestContext,
-  members: readonly ClusterMember[],
-): number {
+function countConnected({ config, links, ports }: RequestContext, members: readonly ClusterMember[]): number {
   const nowNs = ports.clock.nowNs();
   const sinceNs = nowNs - healthIntervalMs * nsPerMs;
   return members.filter(({ id }) => id === config.id || links.connectedSince(id, sinceNs, nowNs)).length;

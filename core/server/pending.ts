@@ -527,7 +527,8 @@ export class PeerLinks {
 
   recordContact(from: NodeId, nowNs: number): void {
     const link = this.links.get(from);
-    if (link === undefined) this.links.set(from, { lastContactNs: nowNs, probedNs: nowNs, activeSinceNs: nowNs });
+    if (link === undefined)
+      this.links.set(from, { lastContactNs: nowNs, probedNs: nowNs, activeSinceNs: nowNs });
     else {
       if (nowNs - link.lastContactNs > this.silenceNs) link.activeSinceNs = nowNs;
       link.lastContactNs = nowNs;
@@ -537,7 +538,9 @@ export class PeerLinks {
   /** Whether the peer has been continuously connected since `sinceNs`. */
   connectedSince(peer: NodeId, sinceNs: number, nowNs: number): boolean {
     const link = this.links.get(peer);
-    return link !== undefined && link.activeSinceNs <= sinceNs && nowNs - link.lastContactNs <= this.silenceNs;
+    return (
+      link !== undefined && link.activeSinceNs <= sinceNs && nowNs - link.lastContactNs <= this.silenceNs
+    );
   }
 
   /**

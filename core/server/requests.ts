@@ -22,7 +22,14 @@ import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { nsPerMs, v2TreeBytesMax } from '../limits.ts';
 import { bytesAddedBy, type V2Request } from '../store/v2/request.ts';
 import { etcdVersion } from '../version.ts';
-import { checkPermission, isBlockedByNoSpace, growthBytes, isPathTooLong, isReadOnly, checkLocalRequest } from './apply.ts';
+import {
+  checkPermission,
+  isBlockedByNoSpace,
+  growthBytes,
+  isPathTooLong,
+  isReadOnly,
+  checkLocalRequest,
+} from './apply.ts';
 import { isCheckedWhenCommitted, withHashedPassword } from './apply_auth.ts';
 import { applyRequest } from './apply_kv.ts';
 import { LeaseRequests } from './leases.ts';
@@ -231,7 +238,10 @@ export class ClientRequests {
     if (!programs.includes('unknown')) return emptyByteString;
     const { log, random } = this.context.ports;
     const what = 'a password was set while a member was unreachable';
-    log.line('info', `auth: ${what}: if that member runs etcd 3.4, set the password again to make it valid there`);
+    log.line(
+      'info',
+      `auth: ${what}: if that member runs etcd 3.4, set the password again to make it valid there`,
+    );
     return Array.from({ length: 4 }, () => random.below(2 ** 32).toString(16)).join('-') as ByteString;
   }
 
@@ -243,7 +253,8 @@ export class ClientRequests {
     const { config, state } = this.context;
     const growth = growthBytes(invocation.request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < config.quotaBytes;
-    const isRefusedLater = growth === 0 || !state.alarms.has('NOSPACE') || isBlockedByNoSpace(invocation.request);
+    const isRefusedLater =
+      growth === 0 || !state.alarms.has('NOSPACE') || isBlockedByNoSpace(invocation.request);
     if (fits && isRefusedLater) return false;
     if (!fits) this.raiseNoSpace();
     this.context.respond(invocation, errors.noSpace);

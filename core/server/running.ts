@@ -296,7 +296,11 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
    * tick after a pause is not enough.
    */
   isConfirmedLeader(): boolean {
-    return isLeader(this) && this.isTickTimely(this.ports.clock.nowNs()) && this.reads.confirmedNs >= this.pauseDetectedNs;
+    return (
+      isLeader(this) &&
+      this.isTickTimely(this.ports.clock.nowNs()) &&
+      this.reads.confirmedNs >= this.pauseDetectedNs
+    );
   }
 
   /** Writes queue depths and applied positions to `into`. */

@@ -33,9 +33,7 @@ createServer((request, response) => {
   const caller = request.socket.remoteAddress?.replace('::ffff:', '');
   const [path] = request.url.split('?');
   const found = below({ self: resolved(tree.mapping?.[caller]) }, path);
-  return found === undefined
-    ? reply(404, { error: `nothing at ${path} for ${caller}` })
-    : reply(200, found);
+  return found === undefined ? reply(404, { error: `nothing at ${path} for ${caller}` }) : reply(200, found);
 }).listen(Number(values.port));
 
 for await (const copy of mirror(values.etcd.split(','), values.prefix)) tree = treeOf(copy);

@@ -197,8 +197,7 @@ const tokensOffAfterSnapshot: InjectedBug = {
   check: 'lease/holder-sees-expiry',
   missed:
     'Authenticated clients keep reading and writing through the other members and see no error. Locks are simply never released.',
-  lesson:
-    'Applying changes, restarting and installing a snapshot must all produce the same state.',
+  lesson: 'Applying changes, restarting and installing a snapshot must all produce the same state.',
   script: {
     schedule: [
       'Auth is enabled. A follower is partitioned until the entries it lacks are compacted, then catches up from a snapshot.',

@@ -6,7 +6,12 @@ import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { handOverMs, checkLeaseLifetimes, expireOneLease, leaseLifetimeMsMax } from '../workloads/lease_handovers.ts';
+import {
+  handOverMs,
+  checkLeaseLifetimes,
+  expireOneLease,
+  leaseLifetimeMsMax,
+} from '../workloads/lease_handovers.ts';
 import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { putWithLease, keepPutting, awaitExpiry, noFaults, putUntilOk } from './steps.ts';
@@ -22,8 +27,7 @@ const deposedLeaderRevokes: InjectedBug = {
   title: 'A deposed leader keeps revoking leases',
   cause:
     'Only the leader tracks lease expiry. A leader whose disk stalled in fsync was replaced, and clients renewed their leases with the new leader. The old leader’s clock kept running, so it considered the leases expired and queued revoke requests. When its disk recovered, it stepped down and forwarded those requests to the new leader, which executed them. The fix confirms leadership with a quorum before revoking, unless the leader has ticked recently.',
-  guarantee:
-    'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
+  guarantee: 'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
     'All members agree on a valid log that contains the revoke. Only a comparison with the last renewal shows that it came too early, and that live clients lost their locks.',
@@ -58,7 +62,10 @@ const deposedLeaderRevokes: InjectedBug = {
       },
       check: checkLeaseHolders,
       sometimes: [
-        { goal: 'another member became the leader', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
+        {
+          goal: 'another member became the leader',
+          when: ({ services }) => services.etcd.facts.leaderTerms > 1,
+        },
       ],
     },
     seed: '1',
@@ -136,8 +143,7 @@ const renewsDeadLease: InjectedBug = {
   title: 'A lease that is being revoked is renewed with success',
   cause:
     'If a lease has a checkpoint of its remaining TTL, a renewal first proposes a checkpoint that clears it, and waits for that to be applied. Meanwhile the lease can expire, and the leader’s revoke follows directly in the log. The renewal continued with the lease that it had looked up earlier and returned a full TTL. Then the revoke was applied. The fix looks the lease up again and rechecks its expiry.',
-  guarantee:
-    'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
+  guarantee: 'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
     'The members agree, and the lease really did expire. Only one response is wrong, but its client now relies on a lease that is gone.',

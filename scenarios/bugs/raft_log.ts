@@ -14,8 +14,7 @@ const commitEarlierTerm: InjectedBug = {
     'The leader commits an entry once a majority stores it, whatever the entry’s term. But an entry from an earlier term can be on a majority and still be lost: a member whose last entry has a higher term can win an election and overwrite it. Only replicating an entry from the leader’s own term rules out such a candidate, and that commits all earlier entries too.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft paper 5.4.2).',
   check: 'raft/leader-completeness',
-  missed:
-    'Each member is internally consistent, and the bug needs three successive leaders to show.',
+  missed: 'Each member is internally consistent, and the bug needs three successive leaders to show.',
   lesson: 'Count replicas only for entries from the current term.',
   script: {
     schedule: [
@@ -147,8 +146,7 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
   title: 'The hard state is written before the snapshot record',
   cause:
     'A member that receives a snapshot writes two WAL records: a snapshot record, and a hard state whose commit index is the snapshot’s index. If the hard state comes first, a crash between the two leaves a commit index beyond the end of the log, because a snapshot without its record is ignored. The member then cannot start. detcd’s strict WAL reader rejects that order even when both records are present.',
-  guarantee:
-    'After a power loss at any point, the member can start from what is on disk (Raft thesis 3.8).',
+  guarantee: 'After a power loss at any point, the member can start from what is on disk (Raft thesis 3.8).',
   check: 'storage/healthy-disk',
   missed: 'The cluster continues with the other members, so the one in a restart loop is easy to overlook.',
   lesson: 'Write a record before anything that refers to it, so that every prefix of the log is valid.',
@@ -230,8 +228,7 @@ const heartbeatCommitUnclipped: InjectedBug = {
     'An append names the preceding entry, so the follower knows that the logs match before it accepts the commit index. A heartbeat has no such check, so the leader must clamp the commit index to the follower’s match index. Otherwise a lagging follower, or one with another leader’s uncommitted tail, commits entries that it lacks or that are wrong.',
   guarantee: 'No two members apply different entries at one index (Raft paper, State Machine Safety).',
   check: 'etcd/no-panic',
-  missed:
-    'Heartbeats are harmless as long as the logs match.',
+  missed: 'Heartbeats are harmless as long as the logs match.',
   lesson: 'A commit index is valid only for a log that is known to match the leader’s.',
   script: {
     schedule: [
@@ -240,7 +237,8 @@ const heartbeatCommitUnclipped: InjectedBug = {
     ],
     scenario: {
       name: 'bug-heartbeat-commit-unclipped',
-      description: 'A follower is briefly partitioned while writes continue, then receives a heartbeat first.',
+      description:
+        'A follower is briefly partitioned while writes continue, then receives a heartbeat first.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
@@ -268,7 +266,8 @@ const snapshotLeftByAckOnly: InjectedBug = {
   title: 'A lost snapshot acknowledgement blocks replication forever',
   cause:
     'While the leader sends a snapshot to a follower, it sends that follower no entries. With this bug, the leader waits until the follower acknowledges the snapshot’s index. It ignores both the transport’s report that the snapshot arrived and other acknowledgements from which replication could resume. If that one acknowledgement is lost, the follower never sends another.',
-  guarantee: 'A follower that is up and connected catches up (Raft paper 5.3: the leader retries indefinitely).',
+  guarantee:
+    'A follower that is up and connected catches up (Raft paper 5.3: the leader retries indefinitely).',
   check: 'etcd/liveness',
   missed:
     'A quorum serves every request without the follower, which gets no more entries until the leader changes.',

@@ -265,7 +265,8 @@ const learnerRefusesVote: InjectedBug = {
     'A learner may be the last to learn of its promotion. Members that have applied the change already count it in every quorum. With this bug it refuses to vote until it has applied the change itself. If the quorum needs its vote, no leader is elected, and without a leader it never applies the change.',
   guarantee: 'When a quorum is up and connected, a leader is elected within a bounded time (liveness).',
   check: 'etcd/liveness',
-  missed: 'No response is ever wrong. The cluster just makes no progress, although a majority of its voters is up.',
+  missed:
+    'No response is ever wrong. The cluster just makes no progress, although a majority of its voters is up.',
   lesson: 'A candidate may know a newer membership than the voter does.',
   script: {
     schedule: [
@@ -275,7 +276,8 @@ const learnerRefusesVote: InjectedBug = {
     ],
     scenario: {
       name: 'bug-learner-refuses-vote',
-      description: 'A learner misses its own promotion. Then the leader crashes, and the learner’s vote is needed.',
+      description:
+        'A learner misses its own promotion. Then the leader crashes, and the learner’s vote is needed.',
       machines: { etcd: etcd({ members: 2, spares: 1 }) },
       clients: 2,
       durationMs: 12_000,
@@ -352,7 +354,10 @@ const messageToAnotherMember: InjectedBug = {
   missed: 'The others treat the old member as failed and serve all clients. The replacement never comes up.',
   lesson: 'An address is not an identity.',
   script: {
-    schedule: ['A follower fails permanently.', 'A new member is added and starts at the failed member’s address.'],
+    schedule: [
+      'A follower fails permanently.',
+      'A new member is added and starts at the failed member’s address.',
+    ],
     scenario: {
       name: 'bug-message-to-another-member',
       description:

@@ -23,7 +23,8 @@ const localReads: InjectedBug = {
     schedule: ['A follower is partitioned from the other members, but not from its client.'],
     scenario: {
       name: 'bug-local-reads',
-      description: 'A follower is partitioned from the other members while its client reads a key that other clients write.',
+      description:
+        'A follower is partitioned from the other members while its client reads a key that other clients write.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
@@ -105,8 +106,7 @@ const readContextByBytes: InjectedBug = {
   guarantee:
     'A read is served only after a quorum has confirmed the leader since the read began (Raft thesis 6.4).',
   check: 'history/linearizability',
-  missed:
-    'Every log and state machine is correct, and the deposed leader steps down shortly afterwards.',
+  missed: 'Every log and state machine is correct, and the deposed leader steps down shortly afterwards.',
   lesson: 'Match a response to its request by a unique id, not by content.',
   script: {
     schedule: [
@@ -171,8 +171,7 @@ const leaseReads: InjectedBug = {
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'raft/read-index',
-  missed:
-    'On healthy machines it is always correct, and faster. A benchmark cannot detect the bug.',
+  missed: 'On healthy machines it is always correct, and faster. A benchmark cannot detect the bug.',
   lesson: 'A lease depends on clocks, and a process can be paused between reading the clock and responding.',
   script: {
     schedule: [
@@ -211,10 +210,11 @@ const leaseWithoutCheckQuorum: InjectedBug = {
   check: 'history/linearizability',
   missed:
     'The partitioned leader’s clients get immediate responses, which looks like availability rather than a bug.',
-  lesson:
-    'Reject a configuration that enables an optimization without its precondition.',
+  lesson: 'Reject a configuration that enables an optimization without its precondition.',
   script: {
-    schedule: ['The leader is partitioned from the other members, but not from its client, and never notices.'],
+    schedule: [
+      'The leader is partitioned from the other members, but not from its client, and never notices.',
+    ],
     scenario: {
       name: 'bug-lease-without-check-quorum',
       description: 'The leader is partitioned together with its client, which keeps reading stale data.',

@@ -31,7 +31,8 @@ export const missingBugs: readonly MissingBug[] = [
   {
     code: 'R13',
     source: 'etcd raft: the ABA problem with asynchronous storage writes',
-    title: 'A storage acknowledgement from an earlier term is applied to entries that were replaced and rewritten',
+    title:
+      'A storage acknowledgement from an earlier term is applied to entries that were replaced and rewritten',
     why: 'Like etcd, a simulated member saves one Ready at a time and takes the next only after the write completes. No other write can start in between, so an acknowledgement always describes what is on disk, and removing the check changes nothing. The bug needs a driver with several writes in flight, whose acknowledgements to the node itself can arrive later than those to its peers. raft’s own interaction tests cover that case.',
   },
   {

@@ -89,7 +89,11 @@ export function* restartAfterCrash(nemesis: EtcdNemesis, member: number): Script
 const graceMs = 8000;
 
 /** Puts a key attached to a new lease. Returns the lease id, or null on failure. */
-export function* putWithLease(client: WorkloadClient, key: string, ttlSeconds: number): Script<bigint | null> {
+export function* putWithLease(
+  client: WorkloadClient,
+  key: string,
+  ttlSeconds: number,
+): Script<bigint | null> {
   const granted = yield* client.etcd.leaseGrant(ttlSeconds);
   if (granted.status !== 'ok') return null;
   const { ID: lease } = granted.response;

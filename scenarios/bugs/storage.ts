@@ -44,8 +44,7 @@ const indexBeforeData: InjectedBug = {
     ],
     scenario: {
       name: 'bug-index-before-data',
-      description:
-        'A follower crashes while it catches up on a batch of entries that includes a compaction.',
+      description: 'A follower crashes while it catches up on a batch of entries that includes a compaction.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 5000,
@@ -128,8 +127,7 @@ const indexOfOldBackend: InjectedBug = {
   guarantee:
     'After a snapshot, the consistent index is at least the snapshot’s index (etcd: consistent_index never decreases).',
   check: 'etcd/consistent-index',
-  missed:
-    'The next applied entry corrects the index. Only a crash in that short window does damage.',
+  missed: 'The next applied entry corrects the index. Only a crash in that short window does damage.',
   lesson: 'State that describes a file has to be replaced together with the file.',
   script: {
     schedule: [
@@ -274,8 +272,7 @@ const defragRacesSnapshot: InjectedBug = {
     ],
     scenario: {
       name: 'bug-defrag-races-snapshot',
-      description:
-        'A follower with a slow disk is defragmented repeatedly while it installs a snapshot.',
+      description: 'A follower with a slow disk is defragmented repeatedly while it installs a snapshot.',
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 4,
       durationMs: 6000,
@@ -466,8 +463,7 @@ const deletesHiddenFromReaders: InjectedBug = {
   title: 'Readers still see deleted records',
   cause:
     'Writes since the last backend commit are kept in a buffer that readers consult before the database. Puts go into the buffer, but deletes do not. Until the next commit, readers still find a deleted record that the write transaction no longer sees. Decisions based on such reads are stale: a removed member’s address is rejected as taken, or a deleted user’s password still works.',
-  guarantee:
-    'Every later read sees a transaction’s writes and deletes (etcd API, durability and isolation).',
+  guarantee: 'Every later read sees a transaction’s writes and deletes (etcd API, durability and isolation).',
   check: 'etcd/no-panic',
   missed:
     'It lasts at most 100 ms and then corrects itself. Keys are deleted with tombstones, so only leases, members, users and alarms are affected.',
@@ -507,7 +503,8 @@ const emptiedBufferReturns: InjectedBug = {
   check: 'watch/unique',
   missed:
     'The state and reads by key are correct. Only a reader of the history, such as a watch from a past revision, sees a duplicate event.',
-  lesson: 'Clearing a container by resetting its count exposes stale contents to any code that ignores the count.',
+  lesson:
+    'Clearing a container by resetting its count exposes stale contents to any code that ignores the count.',
   script: {
     schedule: [
       'A key is written, and committed.',

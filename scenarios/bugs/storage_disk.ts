@@ -42,8 +42,7 @@ const logCutAtAnyDamage: InjectedBug = {
   guarantee:
     'What a member acknowledged is on its disk after a restart, or the member does not start (Raft thesis 3.8).',
   check: 'raft/durable-state',
-  missed:
-    'The leader resends the entries, so nothing is lost unless a majority truncates its logs.',
+  missed: 'The leader resends the entries, so nothing is lost unless a majority truncates its logs.',
   lesson: 'Repair only the kinds of damage that a crash can cause.',
   script: {
     schedule: [
@@ -103,7 +102,10 @@ const tornTailIsFatal: InjectedBug = {
         yield* nemesis.bounce(victim, 100, 'tear');
       },
       sometimes: [
-        { goal: 'a torn WAL tail was truncated', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
+        {
+          goal: 'a torn WAL tail was truncated',
+          when: ({ services }) => services.etcd.facts.repairedBytes > 0,
+        },
       ],
     },
     seed: '12',
@@ -119,7 +121,9 @@ const healMs = partitionMs + 4000;
 
 function* leaderOf({ etcd }: WorkloadClient): Script<number> {
   const status = yield* etcd.call({ kind: 'status', status: {} }, { endpoint: nodeId(1) });
-  return status.status === 'ok' && status.response.kind === 'status' ? Number(status.response.status.leader) : 1;
+  return status.status === 'ok' && status.response.kind === 'status'
+    ? Number(status.response.status.leader)
+    : 1;
 }
 
 const logChainPerFile: InjectedBug = {
@@ -130,7 +134,8 @@ const logChainPerFile: InjectedBug = {
   title: 'A truncated WAL segment goes undetected',
   cause:
     'WAL checksums form one chain: each segment starts with the final value of the previous one, so a segment that lost its last records does not match the next. With this bug each segment is verified separately. The reader treats the zeros at a lost tail as the end of the segment and continues with the next. If the lost records had overwritten a deposed leader’s entries, those entries reappear in the middle of the log.',
-  guarantee: 'If two logs contain the same entry, they are identical up to that entry (Raft paper, Log Matching).',
+  guarantee:
+    'If two logs contain the same entry, they are identical up to that entry (Raft paper, Log Matching).',
   check: 'raft/log-matching',
   missed:
     'Indexes are consecutive and every record matches its checksum. Raft compares only the ends of logs.',
@@ -144,8 +149,7 @@ const logChainPerFile: InjectedBug = {
     ],
     scenario: {
       name: 'bug-log-chain-per-file',
-      description:
-        'A deposed leader’s disk loses the end of one WAL segment but keeps the next segment.',
+      description: 'A deposed leader’s disk loses the end of one WAL segment but keeps the next segment.',
       machines: { etcd: etcd({ members, walSegmentBytes: 4096 }) },
       clients: 3,
       durationMs: 10_000,
@@ -233,11 +237,7 @@ const logReopensAtStart: InjectedBug = {
   missed: 'One restart shows nothing. It takes a second one to read what was written after the first.',
   lesson: 'One restart tests reading the log. It takes two to test writing it.',
   script: {
-    schedule: [
-      'A follower loses power and restarts.',
-      'It appends entries.',
-      'It loses power and restarts.',
-    ],
+    schedule: ['A follower loses power and restarts.', 'It appends entries.', 'It loses power and restarts.'],
     scenario: {
       name: 'bug-log-reopens-at-start',
       description: 'A member restarts, writes, and restarts again.',
@@ -268,8 +268,7 @@ const metaBeforeData: InjectedBug = {
     'A database commit writes and syncs the new pages, then writes and syncs the meta page that points to the new root. This bug writes the meta page first. A power loss between the two steps leaves a valid meta page that points to pages that were never written, while the previous state’s pages are marked free.',
   guarantee: 'A commit is atomic (bbolt: ACID).',
   check: 'storage/healthy-disk',
-  missed:
-    'The window lasts one sync. Only losing unsynced data exposes it; killing the process does not.',
+  missed: 'The window lasts one sync. Only losing unsynced data exposes it; killing the process does not.',
   lesson: 'Write the data, sync, then write the pointer to it.',
   script: {
     schedule: [
@@ -296,8 +295,7 @@ const pageFreedEarly: InjectedBug = {
   check: 'storage/healthy-disk',
   missed:
     'Every completed commit is correct. Simulated members finish each read within one step, so only crash recovery reads the previous state.',
-  lesson:
-    'A page is free only when no reader can reach it, and crash recovery is one of the readers.',
+  lesson: 'A page is free only when no reader can reach it, and crash recovery is one of the readers.',
   script: {
     schedule: [
       'A member commits its database repeatedly.',

@@ -100,8 +100,7 @@ const watchBackInTime: InjectedBug = {
   title: 'A watch goes back in time',
   cause:
     'A synced watcher receives changes as they happen, but its next expected revision advanced only when its channel was full. This was harmless until a snapshot replaced the store of a member that had been partitioned. All its watchers became unsynced and replayed the history from the revision at which they had started or last lagged, so they received those events again.',
-  guarantee:
-    'Events arrive in revision order, each exactly once (etcd Watch API, ordered and unique).',
+  guarantee: 'Events arrive in revision order, each exactly once (etcd Watch API, ordered and unique).',
   check: 'watch/ordered',
   missed:
     'The store is correct on every member. Only a client whose stream stays open while its member installs a snapshot sees old events again.',
@@ -159,8 +158,7 @@ const watchSkipsStarved: InjectedBug = {
   check: 'watch/resumable',
   missed:
     'The server sees a live watcher with ordered events. A controller that mirrors keys keeps objects that were deleted long ago.',
-  lesson:
-    'If a reader will miss events, keep trying to notify it until the notification is delivered.',
+  lesson: 'If a reader will miss events, keep trying to notify it until the notification is delivered.',
   script: {
     schedule: [
       'A client watches a busy key and stops reading, until the stream’s buffers are full.',
@@ -211,7 +209,8 @@ const compactionForgetsRevision: InjectedBug = {
     ],
     scenario: {
       name: 'bug-compaction-forgets-revision',
-      description: 'A member crashes after a compaction removes revisions and before it is marked as finished.',
+      description:
+        'A member crashes after a compaction removes revisions and before it is marked as finished.',
       machines: {
         etcd: etcd({
           members: 1,
@@ -432,8 +431,7 @@ const watchStartsLate: InjectedBug = {
   versions: 'none',
   title: 'A watch misses its first event',
   cause: 'A watcher that starts in the past reads the history from after its start revision.',
-  guarantee:
-    'The first event is the first one at or after the start revision (etcd API, resumable).',
+  guarantee: 'The first event is the first one at or after the start revision (etcd API, resumable).',
   check: 'watch/resumable',
   missed: 'The events that do arrive are correct.',
   lesson: 'The start revision is inclusive.',

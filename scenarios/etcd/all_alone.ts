@@ -6,8 +6,7 @@ const crashedMidWrite = 'power was lost with a write in flight';
 
 export const allAlone: EtcdScenario = {
   name: 'all-alone',
-  description:
-    'A single-member cluster under load loses power repeatedly, and its disk is sometimes slow.',
+  description: 'A single-member cluster under load loses power repeatedly, and its disk is sometimes slow.',
   machines: { etcd: etcd({ members: 1, snapshotCount: 200, catchUpEntries: 20 }) },
   clients: 4,
   durationMs: 40_000,

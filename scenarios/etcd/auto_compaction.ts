@@ -54,7 +54,10 @@ interface Retention {
 function describe({ revision, keptMs }: Retention): StructuredMessage {
   return keptMs === undefined
     ? msg('retention/never-compacted', 'revision {revision} was never compacted', { revision })
-    : msg('retention/compacted-early', 'revision {revision} was compacted after only {keptMs} ms', { revision, keptMs });
+    : msg('retention/compacted-early', 'revision {revision} was compacted after only {keptMs} ms', {
+        revision,
+        keptMs,
+      });
 }
 
 export const autoCompaction: EtcdScenario = {

@@ -25,7 +25,8 @@ export const bitRot: EtcdScenario = {
         if (yield* nemesis.until(() => !nemesis.isUp(victim), 2000)) nemesis.reached(refused);
         if (nemesis.wipeDisk(victim) && !nemesis.restart(victim)) nemesis.reached(replaced);
         const before = nemesis.commitIndex(nemesis.leader());
-        if (yield* nemesis.until(() => nemesis.commitIndex(nemesis.leader()) > before, 5000)) nemesis.reached(progressed);
+        if (yield* nemesis.until(() => nemesis.commitIndex(nemesis.leader()) > before, 5000))
+          nemesis.reached(progressed);
       } else {
         // The fault atlas allows no more corruption, so restart the remaining members in turn.
         yield* nemesis.bounce(victim, nemesis.random.between(50, 1500));

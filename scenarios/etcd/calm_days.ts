@@ -17,7 +17,11 @@ export const calmDays: EtcdScenario = {
       yield* nemesis.sleepBetween(1500, 4000);
       const [member = 1] = nemesis.some(1);
       const before = nemesis.commitIndex(member);
-      yield* nemesis.bounce(member, nemesis.random.between(50, 400), nemesis.random.chance(1, 2) ? 'keep' : 'drop');
+      yield* nemesis.bounce(
+        member,
+        nemesis.random.between(50, 400),
+        nemesis.random.chance(1, 2) ? 'keep' : 'drop',
+      );
       yield* nemesis.untilLeader();
       if (yield* nemesis.until(() => nemesis.commitIndex(member) > before, 5000)) nemesis.reached(progressed);
     }

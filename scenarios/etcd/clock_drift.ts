@@ -44,6 +44,9 @@ export const clockDrift: EtcdScenario = {
   sometimes: [
     { goal: fastLed },
     { goal: slowLed },
-    { goal: 'a lease expired without being renewed', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    {
+      goal: 'a lease expired without being renewed',
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
+    },
   ],
 };

@@ -17,7 +17,10 @@ export const corruptLinks: EtcdScenario = {
     for (;;) {
       const leader = nemesis.leader();
       const corruptPer10k = nemesis.random.pick([50, 200, 600]);
-      nemesis.link(nemesis.members, nemesis.members, { corruptPer10k, delayMeanMs: nemesis.random.between(1, 15) });
+      nemesis.link(nemesis.members, nemesis.members, {
+        corruptPer10k,
+        delayMeanMs: nemesis.random.between(1, 15),
+      });
       if (nemesis.random.chance(1, 2)) {
         nemesis.link(clients, nemesis.members, { corruptPer10k });
         nemesis.link(nemesis.members, clients, { corruptPer10k });

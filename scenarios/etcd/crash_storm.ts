@@ -5,7 +5,8 @@ const allDown = 'all members were down at the same time';
 
 export const crashStorm: EtcdScenario = {
   name: 'crash-storm',
-  description: 'Members crash and restart at random times, often several at once and occasionally all of them.',
+  description:
+    'Members crash and restart at random times, often several at once and occasionally all of them.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
@@ -21,7 +22,8 @@ export const crashStorm: EtcdScenario = {
         for (const victim of nemesis.some(count, up)) nemesis.crash(victim);
         if (nemesis.members.every((member) => !nemesis.isUp(member))) nemesis.reached(allDown);
       } else {
-        for (const member of nemesis.some(1 + nemesis.random.below(down.length), down)) nemesis.restart(member);
+        for (const member of nemesis.some(1 + nemesis.random.below(down.length), down))
+          nemesis.restart(member);
       }
     }
   },

@@ -20,7 +20,8 @@ export const fullDisk: EtcdScenario = {
       const victim = nemesis.random.chance(1, 2) && leader !== 0 ? leader : (nemesis.some(1)[0] ?? 1);
       const led = nemesis.believesItLeads(victim);
       if (!nemesis.fillDisk(victim, nemesis.random.below(20_000))) continue;
-      if (yield* nemesis.until(() => !nemesis.isUp(victim), 8000)) nemesis.reached(led ? leaderStopped : stopped);
+      if (yield* nemesis.until(() => !nemesis.isUp(victim), 8000))
+        nemesis.reached(led ? leaderStopped : stopped);
       yield* nemesis.sleepBetween(100, 1500);
       // If the disk is still full, the member replays its log and stops again at its next write.
       if (nemesis.random.chance(1, 3)) {

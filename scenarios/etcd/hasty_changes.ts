@@ -92,7 +92,8 @@ export const hastyChanges: EtcdScenario = {
       if (leader === 0 || before < 3) continue;
       // Sometimes keep one follower from receiving entries during the change.
       const [successor = leader, ...rest] = nemesis.random.shuffle(nemesis.others(leader));
-      if (nemesis.random.chance(1, 2)) nemesis.partitionOneWay([leader, successor], rest.slice(0, 1), ['MsgApp']);
+      if (nemesis.random.chance(1, 2))
+        nemesis.partitionOneWay([leader, successor], rest.slice(0, 1), ['MsgApp']);
       const joined = yield* twoChanges(nemesis, leader, successor);
       yield* nemesis.sleepBetween(1, 300);
       yield* disruptLeader(nemesis, nemesis.leader() === 0 ? leader : nemesis.leader(), joined);

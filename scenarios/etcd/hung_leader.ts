@@ -37,6 +37,9 @@ export const hungLeader: EtcdScenario = {
   check: checkLeaseHolders,
   sometimes: [
     { goal: replaced },
-    { goal: 'a lease expired without being renewed', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    {
+      goal: 'a lease expired without being renewed',
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
+    },
   ],
 };

@@ -24,7 +24,10 @@ export const leaderIsolated: EtcdScenario = {
       if (elected !== 0) nemesis.reached(electedMeanwhile);
       yield* nemesis.sleepBetween(500, 2500);
       nemesis.heal();
-      const obeyed = yield* nemesis.until(() => nemesis.leader() !== 0 && !nemesis.believesItLeads(old), 3000);
+      const obeyed = yield* nemesis.until(
+        () => nemesis.leader() !== 0 && !nemesis.believesItLeads(old),
+        3000,
+      );
       if (obeyed && elected !== 0) nemesis.reached(steppedDown);
     }
   },

@@ -40,7 +40,14 @@ function* bounceLeader(nemesis: EtcdNemesis): Script {
   if (leader !== 0) yield* nemesis.bounce(leader, nemesis.random.between(50, 2000));
 }
 
-const faults = [pauseLeader, pauseLeader, stallLeader, transferLeadership, isolateLeader, bounceLeader] as const;
+const faults = [
+  pauseLeader,
+  pauseLeader,
+  stallLeader,
+  transferLeadership,
+  isolateLeader,
+  bounceLeader,
+] as const;
 
 export const leaseHoldersScenario: EtcdScenario = {
   name: 'lease-holders',
@@ -61,7 +68,10 @@ export const leaseHoldersScenario: EtcdScenario = {
   check: checkLeaseHolders,
   sometimes: [
     { goal: pausedOut },
-    { goal: 'a lease expired without being renewed', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    {
+      goal: 'a lease expired without being renewed',
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
+    },
     { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

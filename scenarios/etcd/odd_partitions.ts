@@ -4,8 +4,7 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const overBridge = 'a write was committed over a bridge between two halves';
 const inThree = 'three groups without a majority committed nothing until the partition healed';
-const inRing =
-  'a ring, in which each member reached only two others, had no leader or kept committing';
+const inRing = 'a ring, in which each member reached only two others, had no leader or kept committing';
 
 /** Returns the highest commit index of any member. */
 function committed(nemesis: EtcdNemesis): number {

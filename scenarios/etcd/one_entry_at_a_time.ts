@@ -63,6 +63,9 @@ export const oneEntryAtATime: EtcdScenario = {
   },
   sometimes: [
     { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
-    { goal: 'three leaders were elected in one run', when: ({ services }) => services.etcd.facts.leaderTerms > 2 },
+    {
+      goal: 'three leaders were elected in one run',
+      when: ({ services }) => services.etcd.facts.leaderTerms > 2,
+    },
   ],
 };

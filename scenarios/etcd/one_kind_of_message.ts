@@ -71,7 +71,8 @@ export const oneKindOfMessage: EtcdScenario = {
       const draw = nemesis.random.below(4);
       if (draw === 0) yield* holdMessagesToLeader(nemesis, leader);
       else if (draw === 1) yield* pauseLeader(nemesis, leader);
-      else if (draw === 2) yield* nemesis.admin('moveLeader', nemesis.random.pick(nemesis.others(leader)), leader);
+      else if (draw === 2)
+        yield* nemesis.admin('moveLeader', nemesis.random.pick(nemesis.others(leader)), leader);
       else {
         nemesis.crash(leader);
         yield* nemesis.sleepBetween(300, 3000);

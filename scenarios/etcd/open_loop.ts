@@ -35,7 +35,8 @@ export const openLoop: EtcdScenario = {
       const before = nemesis.commitIndex(next);
       // Enough commits to show that the cluster is draining a backlog.
       const many = nemesis.clientCount * 50;
-      if (yield* nemesis.until(() => nemesis.commitIndex(next) > before + many, 3000)) nemesis.reached(backlogCleared);
+      if (yield* nemesis.until(() => nemesis.commitIndex(next) > before + many, 3000))
+        nemesis.reached(backlogCleared);
     }
   },
   sometimes: [

@@ -5,8 +5,7 @@ const wokeUpDeposed = 'a paused leader resumed after another was elected';
 
 export const pausedLeader: EtcdScenario = {
   name: 'paused-leader',
-  description:
-    'The leader’s process is paused, and resumes after the others have elected a new leader.',
+  description: 'The leader’s process is paused, and resumes after the others have elected a new leader.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,

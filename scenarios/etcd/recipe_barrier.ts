@@ -12,7 +12,14 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
+import {
+  checkOf,
+  nameOf,
+  recipeNemesis,
+  Topic,
+  faultsDescription,
+  withoutGaps,
+} from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
@@ -160,7 +167,8 @@ function checkBarrierProperties(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'barrier/leave-together',
-        guarantee: 'no participant finishes leaving a double barrier before all have left or lost their sessions',
+        guarantee:
+          'no participant finishes leaving a double barrier before all have left or lost their sessions',
       },
       msg('check/departures', '{count} departures', { count: exits.length }),
       checkBarrier(exits, participants),

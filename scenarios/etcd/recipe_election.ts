@@ -13,7 +13,14 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
+import {
+  checkOf,
+  nameOf,
+  recipeNemesis,
+  Topic,
+  faultsDescription,
+  withoutGaps,
+} from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
@@ -140,8 +147,7 @@ function checkElectionRecipe(observed: Observed): PropertyReport[] {
     checkOf(
       {
         id: 'election/observer-order',
-        guarantee:
-          'an observer sees leaders in token order, and each leader’s proclamations in order',
+        guarantee: 'an observer sees leaders in token order, and each leader’s proclamations in order',
       },
       msg('check/sightings', '{count} observations', { count: sightings.length }),
       checkObservers(proclamations, views),

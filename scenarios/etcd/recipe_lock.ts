@@ -15,7 +15,10 @@ export const recipeLock: EtcdScenario = withoutGaps({
       goal: 'two clients considered themselves the lock holder at the same time',
       when: (observed) => exclusionOf(observed).overlaps > 0,
     },
-    { goal: 'fencing rejected a stale holder’s write', when: (observed) => exclusionOf(observed).refused > 0 },
+    {
+      goal: 'fencing rejected a stale holder’s write',
+      when: (observed) => exclusionOf(observed).refused > 0,
+    },
   ],
   check: checkLockRecipe,
 });

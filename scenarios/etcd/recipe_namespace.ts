@@ -95,7 +95,8 @@ class Tenant {
     if (done.status !== 'ok') return;
     for (const response of done.response.responses) {
       if (response.kind === 'range') this.checkPairs(response.range.kvs, 'txn');
-      if (response.kind === 'put' && response.put.prev_kv !== undefined) this.checkPairs([response.put.prev_kv], 'txn');
+      if (response.kind === 'put' && response.put.prev_kv !== undefined)
+        this.checkPairs([response.put.prev_kv], 'txn');
     }
   }
 
@@ -145,11 +146,15 @@ function checkNamespaceRecipe(observed: Observed): PropertyReport[] {
         'a namespaced client never sees a key outside its prefix, or the prefix itself (etcd: namespace)',
       detail: msg('namespace/checked', '{pairs} pairs read, {removed} removed', { pairs, removed }),
       violations: foreign.of(observed).map((note) => ({
-        ...msg('namespace/foreign-key', '{client} of tenant {tenant} saw data from outside its namespace: {access}', {
-          client: nameOf(note),
-          tenant: note.data.tenant,
-          access: note.data.what,
-        }),
+        ...msg(
+          'namespace/foreign-key',
+          '{client} of tenant {tenant} saw data from outside its namespace: {access}',
+          {
+            client: nameOf(note),
+            tenant: note.data.tenant,
+            access: note.data.what,
+          },
+        ),
         atNs: note.ns,
       })),
     },

@@ -1,6 +1,11 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
-import { checkPriorityQueueRecipe, priorityQueue, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
+import {
+  checkPriorityQueueRecipe,
+  priorityQueue,
+  queueFacts,
+  queueWorkload,
+} from '../workloads/recipes_queue.ts';
 
 export const recipePriorityQueue: EtcdScenario = withoutGaps({
   name: 'recipe-priority-queue',

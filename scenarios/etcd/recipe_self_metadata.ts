@@ -112,7 +112,8 @@ function checkMetadataRecipe(observed: Observed): PropertyReport[] {
     ),
     {
       id: 'metadata/correct-owner',
-      guarantee: 'a response combines the mapping and the data from a single revision (etcd API: watch, atomic)',
+      guarantee:
+        'a response combines the mapping and the data from a single revision (etcd API: watch, atomic)',
       detail: msg('check/responses', '{count} responses', { count: views.length * addresses.length }),
       violations: wrong.of(observed).map((note) => ({
         ...msg('metadata/wrong-owner', '{client} served {address} the metadata of {owner}', {

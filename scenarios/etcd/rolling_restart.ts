@@ -5,8 +5,7 @@ const everyMember = 'every member was restarted and the cluster still accepted w
 
 export const rollingRestart: EtcdScenario = {
   name: 'rolling-restart',
-  description:
-    'Each member in turn is crashed and restarted under load, as in a careless upgrade.',
+  description: 'Each member in turn is crashed and restarted under load, as in a careless upgrade.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,

@@ -67,8 +67,14 @@ export const v2Watches: EtcdScenario = {
   check: (observed) => checkV2Watchers(observed),
   sometimes: [
     { goal: changed },
-    { goal: 'a watcher’s index had been cleared from the event history', when: noted(v2WatcherTopics.cleared) },
-    { goal: 'a stream was closed because too many events were queued', when: noted(v2WatcherTopics.overflown) },
+    {
+      goal: 'a watcher’s index had been cleared from the event history',
+      when: noted(v2WatcherTopics.cleared),
+    },
+    {
+      goal: 'a stream was closed because too many events were queued',
+      when: noted(v2WatcherTopics.overflown),
+    },
     { goal: 'a snapshot skipped changes that a watcher was waiting for', when: noted(v2WatchTopics.skipped) },
     { goal: 'a watcher received an expire event', when: receivedExpiry },
     {

@@ -13,7 +13,6 @@ import { disarmAlarms, noSpace } from '../workloads/space.ts';
 
 // --- shared settings
 
-
 /** Messages take about 8 to 12 ms and are never reordered. */
 const visibleLinks: Partial<LinkParameters> = {
   delayMinNs: 8 * nsPerMs,
@@ -324,8 +323,7 @@ function* watchAll({ etcd }: WorkloadClient): Script {
 
 const lessonWatchResume: EtcdScenario = {
   name: 'lesson-watch-resume',
-  description:
-    'One client writes and another watches. The watch survives a process crash and a power loss.',
+  description: 'One client writes and another watches. The watch survives a process crash and a power loss.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 9000,

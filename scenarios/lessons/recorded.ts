@@ -58,7 +58,11 @@ const recordings: readonly Recording[] = [
       { atNs: 4_638_000_000, kind: 'note', text: 'isolating the leader n3' },
       { atNs: 4_638_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
       { atNs: 4_638_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
-      { atNs: 5_723_000_000, kind: 'goal', goal: 'a new leader was elected while the old one was partitioned' },
+      {
+        atNs: 5_723_000_000,
+        kind: 'goal',
+        goal: 'a new leader was elected while the old one was partitioned',
+      },
       { atNs: 6_273_340_959, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
       { atNs: 6_273_340_959, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
       { atNs: 6_273_340_959, kind: 'flood', member: 2, count: 100 },

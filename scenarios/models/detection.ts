@@ -144,7 +144,8 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
       clients: machines,
       durationMs,
       workload: (client) => leaseHolder(client, ttlSeconds),
-      nemesis: (nemesis) => injectOutages(nemesis, outages, machines, (machine) => nemesis.partitionClient(machine)),
+      nemesis: (nemesis) =>
+        injectOutages(nemesis, outages, machines, (machine) => nemesis.partitionClient(machine)),
       check({ notes }) {
         detections.push(
           ...notes.map(({ client, ns, data }) => ({ by: client, about: data as number, atMs: ns / 1e6 })),
@@ -180,7 +181,8 @@ function resultOf({ outages, detections }: Observation, machines: number): Resul
   for (const { machine, atMs, lengthMs } of outages) {
     // Ignore what the partitioned machine itself reports.
     const reported = detections.filter(
-      ({ by, atMs: detectedMs }) => by !== machine && detectedMs >= atMs && detectedMs < atMs + lengthMs + calmMs,
+      ({ by, atMs: detectedMs }) =>
+        by !== machine && detectedMs >= atMs && detectedMs < atMs + lengthMs + calmMs,
     );
     if (lengthMs !== foreverMs)
       falsePositives.set(lengthMs, (falsePositives.get(lengthMs) ?? 0) + Math.min(1, reported.length));
@@ -200,14 +202,18 @@ const sizes = [5, 20, 50];
 
 export const detection: Comparison = {
   name: 'detection',
-  description: 'A machine is partitioned: how soon do the others detect it, and how often is a short outage mistaken for a failure?',
+  description:
+    'A machine is partitioned: how soon do the others detect it, and how often is a short outage mistaken for a failure?',
   columns: ['', 'machines', 'first detection', 'last detection', 'false positives: 3 s outage', '6 s outage'],
   *rows(seeds, size) {
     for (const machines of size === undefined ? sizes : [size]) {
       for (const [name, observe] of detectors) {
         const results = seeds.map((seed) => resultOf(observe(machines, seed), machines));
         const formatFalsePositives = (lengthMs: number): string => {
-          const found = results.reduce((sum, { falsePositives }) => sum + (falsePositives.get(lengthMs) ?? 0), 0);
+          const found = results.reduce(
+            (sum, { falsePositives }) => sum + (falsePositives.get(lengthMs) ?? 0),
+            0,
+          );
           return `${found} of ${4 * seeds.length}`;
         };
         const typical = (times: readonly number[]): string => seconds(median(times));

@@ -262,7 +262,8 @@ const readyMs = 4000;
 
 const onePartition = {
   ...small,
-  description: 'The leader is partitioned together with a client that writes. Later another client reads the key.',
+  description:
+    'The leader is partitioned together with a client that writes. Later another client reads the key.',
   durationMs: 27_000,
   *nemesis(nemesis: Nemesis): Script {
     yield* nemesis.sleep(readyMs + 1000);
@@ -335,8 +336,7 @@ const heldRead: EtcdScenario = {
 const lostClient: EtcdScenario = {
   ...small,
   name: 'lesson-transfer-etcd',
-  description:
-    'An etcd client sends a transfer and disappears. Another client reads both accounts.',
+  description: 'An etcd client sends a transfer and disappears. Another client reads both accounts.',
   durationMs: 12_000,
   links: { delayMinNs: 8 * nsPerMs, reorderPer10k: 0 },
   *nemesis(nemesis) {

@@ -202,7 +202,12 @@ export class Store implements Program {
     const { role = 'follower', term: epoch = 0, leader = 0 } = this.replicas.get('')?.node ?? {};
     const names = this.led().map(({ start }) => `"${start}"`);
     const words = `leads ${names.length === 0 ? 'no range' : `the ranges from ${names.join(', ')}`}`;
-    this.machine.show({ role: role === 'preCandidate' ? 'follower' : role, epoch, leader, description: words });
+    this.machine.show({
+      role: role === 'preCandidate' ? 'follower' : role,
+      epoch,
+      leader,
+      description: words,
+    });
   }
 
   led(): Replica[] {

@@ -96,20 +96,23 @@ function checkRanges(machines: readonly NodeState[]): StructuredMessage | null {
   let next: string | null = '';
   for (const { start, log, node } of ledBy(machines).sort((a, b) => compareStrings(a.start, b.start))) {
     if (start !== next)
-      return msg(
-        'multiraft/range-gap',
-        'a range starts at "{start}", but the previous one ends at "{end}"',
-        { start, end: next },
-      );
+      return msg('multiraft/range-gap', 'a range starts at "{start}", but the previous one ends at "{end}"', {
+        start,
+        end: next,
+      });
     next = log.range?.end ?? null;
     for (const voter of log.confState.voters) {
       const theirs = (machines[voter - 1]?.program as Store | null)?.replicas.get(start)?.log.range;
       if (JSON.stringify(theirs) !== JSON.stringify(log.range))
-        return msg('multiraft/replicas-differ', 'n{voter} and n{leader} have different data in the range starting at "{start}"', {
-          voter,
-          leader: node.id,
-          start,
-        });
+        return msg(
+          'multiraft/replicas-differ',
+          'n{voter} and n{leader} have different data in the range starting at "{start}"',
+          {
+            voter,
+            leader: node.id,
+            start,
+          },
+        );
     }
   }
   return next === null
@@ -120,8 +123,7 @@ function checkRanges(machines: readonly NodeState[]): StructuredMessage | null {
 function checkTransactionsFinish({ woundDown, healedNs, clients }: Observed): PropertyReport {
   return {
     id: 'multiraft/transactions-finish',
-    guarantee:
-      'Once faults stop, every transaction commits or rolls back, whatever locks were left behind.',
+    guarantee: 'Once faults stop, every transaction commits or rolls back, whatever locks were left behind.',
     detail: msg('check/clients', '{count} clients', { count: clients - 1 }),
     violations: woundDown
       ? []
@@ -354,8 +356,7 @@ export const multiraftScenarios: readonly ModelScenario[] = [
   transactionScenario(
     {
       name: 'multiraft-write-skew',
-      description:
-        'Multi-raft: transactions that lock only the keys they write allow write skew.',
+      description: 'Multi-raft: transactions that lock only the keys they write allow write skew.',
       nemesis: failingCoordinators,
     },
     lists('snapshot'),

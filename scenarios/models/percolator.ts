@@ -165,7 +165,10 @@ export class Router {
     for (let tries = 1, leader = leaders.get(start) ?? 0; ; tries++) {
       // Try a random store periodically, because removed replicas may redirect to each other.
       const store = leader === 0 || tries % 4 === 0 ? client.random.pick(client.members) : leader;
-      const outcome = yield* client.request(store, command, { timeoutMs: requestTimeoutMs, inHistory: false });
+      const outcome = yield* client.request(store, command, {
+        timeoutMs: requestTimeoutMs,
+        inHistory: false,
+      });
       const reply = outcome.status === 'ok' ? (outcome.response as Reply) : null;
       leader = reply?.leader ?? 0;
       if (reply !== null) leaders.set(reply.start, leader);
@@ -197,7 +200,10 @@ export class Transaction {
 
   *get(key: string): Script<Value | undefined> {
     this.reads.add(key);
-    return this.writes.get(key) ?? (yield* this.requestResolvingLocks({ op: 'get', key, startTs: this.startTs })).value;
+    return (
+      this.writes.get(key) ??
+      (yield* this.requestResolvingLocks({ op: 'get', key, startTs: this.startTs })).value
+    );
   }
 
   set(key: string, value: Value): void {

@@ -207,7 +207,9 @@ export class Server {
   private lacksReplicas(): boolean {
     const { minReplicasToWrite, minReplicasMaxLagMs } = this.settings;
     const since = this.machine.nowMs() - minReplicasMaxLagMs;
-    return [...this.replicas.values()].filter(({ lastAckMs }) => lastAckMs >= since).length < minReplicasToWrite;
+    return (
+      [...this.replicas.values()].filter(({ lastAckMs }) => lastAckMs >= since).length < minReplicasToWrite
+    );
   }
 
   /**

@@ -63,7 +63,8 @@ function writing({ wait = 0, shares = false }: WriterOptions = {}): (client: Cli
     let primary = yield* findPrimary(client);
     for (let i = 1; !client.over; i++) {
       let isStored = (yield* sendCommand(client, primary, ['set', `${prefix}${i}`, 'x'])) === 'OK';
-      if (isStored && wait > 0) isStored = Number(yield* sendCommand(client, primary, ['wait', wait, 200])) >= wait;
+      if (isStored && wait > 0)
+        isStored = Number(yield* sendCommand(client, primary, ['wait', wait, 200])) >= wait;
       if (isStored) client.note('acknowledged', [i, primary]);
       else primary = yield* findPrimary(client);
       if (shares) yield* share(client, primary, i);
@@ -168,14 +169,21 @@ function checkWrites(
     const incomplete = observed.woundDown
       ? []
       : [msg('redis/final-read-incomplete', 'some clients could not complete their final read')];
-    const messages = [...(wrong.length === 0 ? [] : [describeLostWrites(wrong, writes.length)]), ...incomplete];
+    const messages = [
+      ...(wrong.length === 0 ? [] : [describeLostWrites(wrong, writes.length)]),
+      ...incomplete,
+    ];
     const check = {
       id: 'redis/acknowledged-writes',
       guarantee,
       detail: msg('redis/all-present', 'all {writes} writes survived', { writes: writes.length }),
       violations: messages.map((message) => ({ ...message, atNs: observed.healedNs })),
     };
-    return [lost.length > wrong.length ? { ...check, notGuaranteed: describeLostWrites(lost, writes.length) } : check];
+    return [
+      lost.length > wrong.length
+        ? { ...check, notGuaranteed: describeLostWrites(lost, writes.length) }
+        : check,
+    ];
   };
 }
 
@@ -262,12 +270,16 @@ function* isolatePrimary(nemesis: Nemesis): Script {
   const side = [primary, ...nemesis.some(nemesis.random.below(2), nemesis.others(primary))];
   const clients = Array.from({ length: nemesis.clientCount }, (_, i) => nemesis.endpointOfClient(i + 1));
   const half = Math.ceil(clients.length / 2);
-  nemesis.partition([...side, ...clients.slice(0, half)], [...nemesis.others(...side), ...clients.slice(half)]);
+  nemesis.partition(
+    [...side, ...clients.slice(0, half)],
+    [...nemesis.others(...side), ...clients.slice(half)],
+  );
   yield* nemesis.sleepBetween(6000, 10_000);
   nemesis.heal();
 }
 
-const noGuarantee = 'Redis does not guarantee that acknowledged writes survive a failover, because replication is asynchronous.';
+const noGuarantee =
+  'Redis does not guarantee that acknowledged writes survive a failover, because replication is asynchronous.';
 
 const failover: ModelDefinition = {
   ...common,

@@ -268,7 +268,8 @@ export class Sentinel {
   private bestReplica(): number {
     const since = this.machine.nowMs() - freshMs;
     const there = [...this.seen].filter(
-      ([number, { primary, receivedMs }]) => number !== this.config.primary && primary !== 0 && receivedMs >= since,
+      ([number, { primary, receivedMs }]) =>
+        number !== this.config.primary && primary !== 0 && receivedMs >= since,
     );
     there.sort(([a, one], [b, two]) => two.offset - one.offset || a - b);
     return there[0]?.[0] ?? 0;

@@ -121,7 +121,11 @@ export class Gossiper implements Program {
   }
 
   onRequest(_: unknown, respond: (response: unknown) => void): void {
-    const view: MembershipView = { alive: this.all('alive'), suspect: this.all('suspect'), dead: this.all('dead') };
+    const view: MembershipView = {
+      alive: this.all('alive'),
+      suspect: this.all('suspect'),
+      dead: this.all('dead'),
+    };
     respond(view);
   }
 
@@ -209,7 +213,8 @@ export class Gossiper implements Program {
     this.known.set(about, peer);
     this.news.set(about, { claim, sent: 0 });
     if (state === 'suspect') this.awaitRefutation(peer);
-    if (before !== undefined && before !== state) this.machine.log(`n${about} is ${state}, according to n${by}`);
+    if (before !== undefined && before !== state)
+      this.machine.log(`n${about} is ${state}, according to n${by}`);
   }
 
   /** Records an independent confirmation of a suspicion, which shortens its timeout, and gossips it. */
@@ -238,7 +243,8 @@ export class Gossiper implements Program {
     const probe = target === undefined ? null : this.ping(target);
     let helperCount = 0;
     after(probeTimeoutMs * healthMultiplier, () => {
-      if (probe !== null && target !== undefined && !probe.isAcked) helperCount = this.probeIndirectly(probe, target);
+      if (probe !== null && target !== undefined && !probe.isAcked)
+        helperCount = this.probeIndirectly(probe, target);
     });
     after(probeIntervalMs * healthMultiplier, () => {
       if (probe !== null && target !== undefined) this.finishProbe(probe, target, helperCount);

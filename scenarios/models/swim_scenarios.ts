@@ -67,7 +67,10 @@ export interface DetectionStats {
   readonly suspicions: number;
 }
 
-export function computeDetectionStats({ notes, healedNs }: Pick<Observed, 'notes' | 'healedNs'>): DetectionStats {
+export function computeDetectionStats({
+  notes,
+  healedNs,
+}: Pick<Observed, 'notes' | 'healedNs'>): DetectionStats {
   const absences: Absence[] = [];
   const gone = new Map<number, Absence>();
   const views = new Map<number, MembershipView>();
@@ -194,7 +197,10 @@ function checkConvergence({ woundDown, notes, healedNs }: Observed): PropertyRep
     ? []
     : [
         [
-          msg('swim/views-differ', 'after {bound}: {views}', { bound: seconds(agreeMsMax), views: descriptions }),
+          msg('swim/views-differ', 'after {bound}: {views}', {
+            bound: seconds(agreeMsMax),
+            views: descriptions,
+          }),
           healedNs / 1e6,
         ] as const,
       ];
@@ -212,7 +218,10 @@ const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 function describeDetection(observed: Observed): StructuredMessage {
   const { absences, falsePositives, suspicions } = computeDetectionStats(observed);
   const times = absences.flatMap(({ learned }) => [...learned.values()]);
-  const counts = msg('swim/counts', '{suspicions} suspicions, {falsePositives} false positives', { suspicions, falsePositives });
+  const counts = msg('swim/counts', '{suspicions} suspicions, {falsePositives} false positives', {
+    suspicions,
+    falsePositives,
+  });
   if (times.length === 0) return counts;
   return msg('swim/detection-times', 'detected after {min} to {max}, {counts}', {
     min: seconds(Math.min(...times)),
@@ -269,7 +278,10 @@ const slow = modelScenario({
   },
   check: (observed) => [checkAccuracy(observed), checkConvergence(observed)],
   sometimes: [
-    { goal: 'a slow machine was suspected', when: (observed) => computeDetectionStats(observed).suspicions > 0 },
+    {
+      goal: 'a slow machine was suspected',
+      when: (observed) => computeDetectionStats(observed).suspicions > 0,
+    },
   ],
 });
 

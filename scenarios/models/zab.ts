@@ -425,7 +425,8 @@ export class Zab<Change> {
   private tickLeader(): void {
     const { followers } = this;
     // Drop silent followers. They rejoin on a new connection.
-    for (const [from, { lastContactMs }] of followers) if (this.isOverdue(lastContactMs)) followers.delete(from);
+    for (const [from, { lastContactMs }] of followers)
+      if (this.isOverdue(lastContactMs)) followers.delete(from);
     if (followers.size + 1 < this.majority && (this.isServing || this.isOverdue(this.lastContactMs))) {
       this.elect();
       return;

@@ -250,7 +250,8 @@ export class Server implements Program {
 
   /** Drops all client connections. */
   private disconnect(): void {
-    for (const each of [this.pendingWrites, this.watches, this.events, this.waiting, this.lastSeenMs]) each.clear();
+    for (const each of [this.pendingWrites, this.watches, this.events, this.waiting, this.lastSeenMs])
+      each.clear();
   }
 
   // --- watches
@@ -295,7 +296,8 @@ export class Server implements Program {
     for (const [session, timeoutMs] of this.tree.sessions) {
       const lastSeenMs = this.lastSeenMs.get(session);
       if (lastSeenMs === undefined) this.lastSeenMs.set(session, nowMs);
-      else if (nowMs - lastSeenMs > timeoutMs) this.zab.submit(`expired ${session}`, { op: 'close', session });
+      else if (nowMs - lastSeenMs > timeoutMs)
+        this.zab.submit(`expired ${session}`, { op: 'close', session });
     }
   }
 }
@@ -330,5 +332,7 @@ export function sameTree(machines: readonly NodeState[]): StructuredMessage | nu
   const lengths = machines.map(({ program }) => (program instanceof Server ? program.history.length : 0));
   return new Set(lengths).size === 1
     ? null
-    : msg('zookeeper/not-converged', 'the machines applied different numbers of changes: {counts}', { counts: lengths.join(', ') });
+    : msg('zookeeper/not-converged', 'the machines applied different numbers of changes: {counts}', {
+        counts: lengths.join(', '),
+      });
 }

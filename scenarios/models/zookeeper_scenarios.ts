@@ -57,7 +57,11 @@ export class Connection {
   *request(request: Change | Query, timeoutMs = 500): Script<Reply | null> {
     const { client, session, seen } = this;
     const checked = request.op === 'create' || request.op === 'set' || request.op === 'delete';
-    const outcome = yield* client.request(this.member, { ...request, session, seen }, { timeoutMs, inHistory: checked });
+    const outcome = yield* client.request(
+      this.member,
+      { ...request, session, seen },
+      { timeoutMs, inHistory: checked },
+    );
     if (outcome.status !== 'ok') {
       this.move();
       yield* client.sleep(client.random.between(10, 50));
@@ -487,7 +491,8 @@ export const zookeeperScenarios: readonly ModelScenario[] = [
   modelScenario({
     ...zookeeper,
     name: 'zookeeper-reads',
-    description: 'ZooKeeper servers serve reads from their local tree, so some reads are stale, which ZooKeeper allows.',
+    description:
+      'ZooKeeper servers serve reads from their local tree, so some reads are stale, which ZooKeeper allows.',
     workload: readers(false),
     ...expectAnomaly('a read is stale', staleReads),
   }),

@@ -121,9 +121,15 @@ function* setUpAuth(client: WorkloadClient, name: ByteString, users: readonly nu
   }
   yield* callUntilDone(client, { kind: 'user_add', user_add: { name: regular, password: userPassword } });
   yield* callUntilDone(client, { kind: 'role_add', role_add: { name: regular } });
-  yield* callUntilDone(client, { kind: 'user_grant_role', user_grant_role: { user: regular, role: regular } });
+  yield* callUntilDone(client, {
+    kind: 'user_grant_role',
+    user_grant_role: { user: regular, role: regular },
+  });
   for (const perm of regularsRights)
-    yield* callUntilDone(client, { kind: 'role_grant_permission', role_grant_permission: { name: regular, perm } });
+    yield* callUntilDone(client, {
+      kind: 'role_grant_permission',
+      role_grant_permission: { name: regular, perm },
+    });
   yield* callUntilDone(client, { kind: 'lease_grant', lease_grant: { ID: rootsLease, TTL: 3600 } });
   yield* callUntilDone(client, { kind: 'put', put: { key: rootsKey, value: name, lease: rootsLease } });
   yield* callUntilDone(client, { kind: 'auth_enable', auth_enable: {} });

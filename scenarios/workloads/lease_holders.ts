@@ -131,15 +131,13 @@ export function checkLeaseHolders({ notes }: Observed): readonly PropertyReport[
   return [
     {
       id: 'lease/holder-keeps-lease',
-      guarantee:
-        'A lease’s keys exist as long as it is renewed within its TTL (etcd API, Lease).',
+      guarantee: 'A lease’s keys exist as long as it is renewed within its TTL (etcd API, Lease).',
       detail: msg('workload/leases-held', '{count} leases were held', { count: gone }),
       violations: about('vanished'),
     },
     {
       id: 'lease/holder-sees-expiry',
-      guarantee:
-        'A lease expires once renewals and elections stop (etcd API, Lease).',
+      guarantee: 'A lease expires once renewals and elections stop (etcd API, Lease).',
       detail: msg('workload/leases-ended', '{count} leases expired', { count: gone }),
       violations: about('immortal'),
     },

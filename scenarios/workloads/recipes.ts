@@ -107,7 +107,8 @@ function checkWatchGaps(observed: Observed): PropertyReport {
   const waits = watching.of(observed);
   return {
     id: 'recipe/no-watch-gap',
-    guarantee: 'a client that reads and then waits starts its watch at the revision after the read (etcd: waitDelete)',
+    guarantee:
+      'a client that reads and then waits starts its watch at the revision after the read (etcd: waitDelete)',
     detail: msg('workload/watches', '{count} watches', { count: waits.length }),
     violations: waits
       .filter(({ data: { read, from } }) => from === 0 || from > read + 1)

@@ -124,8 +124,7 @@ export function queueFacts(observed: Observed): { readonly redeliveries: number;
   return { redeliveries: all.length - claims.size, taken: claims.size };
 }
 
-const onceGuarantee =
-  'every enqueued item is dequeued exactly once (etcd: recipe.Queue, with claims)';
+const onceGuarantee = 'every enqueued item is dequeued exactly once (etcd: recipe.Queue, with claims)';
 
 function checkDelivery(observed: Observed, isFifo: boolean): PropertyReport {
   const operations = queueOperations(observed);
@@ -139,11 +138,15 @@ function checkDelivery(observed: Observed, isFifo: boolean): PropertyReport {
     isFifo
       ? { id: 'queue/fifo', guarantee: `${onceGuarantee}, first in, first out` }
       : { id: 'queue/exactly-once', guarantee: onceGuarantee },
-    msg('workload/queue-items', '{items} enqueued, {taken} dequeued, {redelivered} redelivered after a crash', {
-      items: counted(operations.length - taken, 'item'),
-      taken,
-      redelivered: redeliveries,
-    }),
+    msg(
+      'workload/queue-items',
+      '{items} enqueued, {taken} dequeued, {redelivered} redelivered after a crash',
+      {
+        items: counted(operations.length - taken, 'item'),
+        taken,
+        redelivered: redeliveries,
+      },
+    ),
     found,
     (position) => operations[position]?.returnNs ?? operations[position]?.callNs ?? 0,
   );

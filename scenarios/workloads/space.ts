@@ -36,7 +36,8 @@ export function checkSpaceAlarm({ notes }: Observed): readonly PropertyReport[] 
   return [
     {
       id: 'etcd/space-alarm',
-      guarantee: 'A member that has no space for a write raises a cluster-wide NOSPACE alarm (etcd: space quota).',
+      guarantee:
+        'A member that has no space for a write raises a cluster-wide NOSPACE alarm (etcd: space quota).',
       detail: msg('workload/refusals', '{count} rejected writes', { count: refusals.length }),
       violations: late === undefined ? [] : [{ ...summary, atNs: late.ns }],
     },

@@ -134,17 +134,19 @@ export function checkV2Watchers(
   const whole = checkV2History({ operations, watches }, { stepsMax, settled });
   let events = 0;
   for (const watch of watches) events += watch.events.length;
-  const watchReports = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): PropertyReport => {
-    const violations = whole.violations.filter((each) => each.guarantee === guarantee);
-    return {
-      ...v2WatchGuarantees[guarantee],
-      detail: msg('workload/watch-events', '{events} events of {watches} watches', {
-        events,
-        watches: watches.length,
-      }),
-      violations: violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
-    };
-  });
+  const watchReports = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map(
+    (guarantee): PropertyReport => {
+      const violations = whole.violations.filter((each) => each.guarantee === guarantee);
+      return {
+        ...v2WatchGuarantees[guarantee],
+        detail: msg('workload/watch-events', '{events} events of {watches} watches', {
+          events,
+          watches: watches.length,
+        }),
+        violations: violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
+      };
+    },
+  );
   return [storeCheck(operations, watches, whole, stepsMax), ...watchReports];
 }
 

@@ -65,11 +65,15 @@ export function galleryTotals(entries: readonly GalleryEntry[]): StructuredMessa
   const hunt =
     findings.length === 0
       ? msg('gallery/none-searched', 'no random search has run yet')
-      : msg('gallery/search-totals', 'random search found {found} of {searched}, half of them within {runs}', {
-          found: found.length,
-          searched: findings.length,
-          runs: runCount(medianRuns(findings)),
-        });
+      : msg(
+          'gallery/search-totals',
+          'random search found {found} of {searched}, half of them within {runs}',
+          {
+            found: found.length,
+            searched: findings.length,
+            runs: runCount(medianRuns(findings)),
+          },
+        );
   const missing =
     missingBugs.length === 0
       ? ''

@@ -11,11 +11,21 @@
  */
 import { HistoryFormatError } from '../checkers/history/file_reading.ts';
 import type { Operation } from '../checkers/history/operation.ts';
-import { checkParsedHistory, type HistoryCheckOptions, type HistoryCheckResult, parseRecorded } from './history_file.ts';
+import {
+  checkParsedHistory,
+  type HistoryCheckOptions,
+  type HistoryCheckResult,
+  parseRecorded,
+} from './history_file.ts';
 
 export { HistoryFormatError };
 export type { Operation, Outcome, Step, Transaction } from '../checkers/history/operation.ts';
-export { HistoryCheckError, type HistoryCheckResult, type HistoryCheckOptions, modelNames } from './history_file.ts';
+export {
+  HistoryCheckError,
+  type HistoryCheckResult,
+  type HistoryCheckOptions,
+  modelNames,
+} from './history_file.ts';
 export {
   type CheckOptions,
   checkAgainstModel,
@@ -122,7 +132,10 @@ type OutputOf<Recorded> = 'output' extends keyof Recorded ? Exclude<Recorded['ou
 
 type ItemOf<List> = List extends Iterable<infer Item extends Call<unknown, unknown>> ? Item : never;
 
-type OperationsOf<Recorded extends Call<unknown, unknown>> = readonly Operation<Recorded['input'], OutputOf<Recorded>>[];
+type OperationsOf<Recorded extends Call<unknown, unknown>> = readonly Operation<
+  Recorded['input'],
+  OutputOf<Recorded>
+>[];
 
 /**
  * Converts calls, given in any order, to the operations that the checkers take. A call that starts exactly

@@ -200,9 +200,13 @@ export class HistoryCheckError extends Error {
 }
 
 /** Checks a parsed history. Throws HistoryCheckError. */
-export function checkParsedHistory(recorded: ParsedHistory, options: HistoryCheckOptions): HistoryCheckResult {
+export function checkParsedHistory(
+  recorded: ParsedHistory,
+  options: HistoryCheckOptions,
+): HistoryCheckResult {
   // An empty history satisfies every model, but it means that the recorder or a filter is broken.
-  if (isEmpty(recorded)) throw new HistoryCheckError(`expected operations to check, found none (${recorded.form})`);
+  if (isEmpty(recorded))
+    throw new HistoryCheckError(`expected operations to check, found none (${recorded.form})`);
   const result = checkByFormat(recorded, options);
   const violations = result.violations.map((each) => ({
     ...each,
@@ -260,7 +264,10 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): H
   return checkEtcdHistory(recorded.form, history, budget);
 }
 
-function checkJepsen(recorded: ParsedHistory & { jepsen: JepsenHistory }, options: HistoryCheckOptions): HistoryCheckResult {
+function checkJepsen(
+  recorded: ParsedHistory & { jepsen: JepsenHistory },
+  options: HistoryCheckOptions,
+): HistoryCheckResult {
   const { form, jepsen } = recorded;
   const levels = levelNames.map(modelOf);
   const names = modelsOf(jepsen);
@@ -377,7 +384,9 @@ function requireModel({ form }: ParsedHistory, model: string | undefined, possib
 
 function rejectKeysOption(keys: KeyOrder | undefined): void {
   if (keys !== undefined)
-    throw new HistoryCheckError(`--keys ${keys}: applies only to transactions on registers that are checked against an isolation level`);
+    throw new HistoryCheckError(
+      `--keys ${keys}: applies only to transactions on registers that are checked against an isolation level`,
+    );
 }
 
 function byKeys(

@@ -182,7 +182,11 @@ interface Recording {
 
 const recordings = new WeakMap<Run, Recording>();
 
-function resultOf<More extends object>(file: RunFile, { scenario, source }: ResolvedScenario, more: More): Run & More {
+function resultOf<More extends object>(
+  file: RunFile,
+  { scenario, source }: ResolvedScenario,
+  more: More,
+): Run & More {
   const { verdict, faultSchedule, summary, digest } = file.info;
   const { passed, violations, checks } = verdict;
   const save = (folder: string): WrittenFiles => writeRunFiles(folder, file);
@@ -197,8 +201,7 @@ function resultOf<More extends object>(file: RunFile, { scenario, source }: Reso
 function recordingOf(recorded: Run | string, scenario: Runnable | undefined, caller: string): Recording {
   if (typeof recorded !== 'string') {
     const known = recordings.get(recorded);
-    if (known === undefined)
-      throw new UsageError('expected a result of run(), or the path of a trace.');
+    if (known === undefined) throw new UsageError('expected a result of run(), or the path of a trace.');
     return known;
   }
   const file = readRunFile(recorded);
@@ -209,6 +212,8 @@ function recordingOf(recorded: Run | string, scenario: Runnable | undefined, cal
       `${recorded} was recorded with a custom scenario, ${file.info.scenario}: pass that scenario too.`,
     );
   const found =
-    scenario === undefined ? recordedScenario(file.info, recorded, undefined) : resolveRunnable(scenario, caller);
+    scenario === undefined
+      ? recordedScenario(file.info, recorded, undefined)
+      : resolveRunnable(scenario, caller);
   return { file, request: { ...found, ...recordedRequest(file.info) } };
 }

@@ -126,7 +126,9 @@ function required(path: string, module: string): { readonly default?: unknown } 
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
-    const help = /'detcd'/.test(String(error)) ? ' Install detcd in that project (see docs/how-to/install.md).' : '';
+    const help = /'detcd'/.test(String(error))
+      ? ' Install detcd in that project (see docs/how-to/install.md).'
+      : '';
     throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
   }
 }

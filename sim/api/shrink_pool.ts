@@ -99,7 +99,8 @@ export class ShrinkThreads implements ParallelRunner {
   private receive(): void {
     for (const thread of this.threads) {
       for (;;) {
-        const received = receiveMessageOnPort(thread.port) as { readonly message: ShrinkTaskResult } | undefined;
+        const received = receiveMessageOnPort(thread.port) as
+          { readonly message: ShrinkTaskResult } | undefined;
         if (received === undefined) break;
         thread.open--;
         const { message } = received;

@@ -179,7 +179,8 @@ export async function runSimTest(
   }
   if (options.finds !== undefined)
     throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
-  const checksGoals = process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
+  const checksGoals =
+    process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
   if (checksGoals && missed.size > 0) {
     throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
@@ -267,7 +268,9 @@ function shrinkFailure(
 ): { file: RunFile; lines: string[] } {
   const untilMs = performance.now() + shrinkMs;
   try {
-    const { file, before, after, violation } = shrink(request, { shouldContinue: () => performance.now() < untilMs });
+    const { file, before, after, violation } = shrink(request, {
+      shouldContinue: () => performance.now() < untilMs,
+    });
     const [had = 0, needs = 0] = [before, after].map(
       ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
     );
@@ -275,7 +278,8 @@ function shrinkFailure(
     const omitted = steps.splice(stepsShownMax).length;
     if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
     if (steps.length > 0) steps.push(`then ${violation.message}`);
-    const summary = needs === 0 ? 'It reproduces without any fault.' : `Shrunk to ${needs} of ${plural(had, 'fault')}:`;
+    const summary =
+      needs === 0 ? 'It reproduces without any fault.' : `Shrunk to ${needs} of ${plural(had, 'fault')}:`;
     return { file, lines: [summary, ...steps.map((step) => `  ${step}`)] };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.

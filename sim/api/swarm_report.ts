@@ -180,7 +180,10 @@ function verdictLines({ reasons, missing, counted }: CampaignResults, style: Sty
   const [first, ...others] = reasons;
   // There can be a reason for each missed goal, so the others go above the verdict.
   if (first !== undefined)
-    return [...others.map(({ message }) => wrapped(message, '  ')), formatVerdict('failed', first.message, style)];
+    return [
+      ...others.map(({ message }) => wrapped(message, '  ')),
+      formatVerdict('failed', first.message, style),
+    ];
   const held = `no violation in ${plural(counted.runs, 'run')}`;
   if (missing.length === 0) return [formatVerdict('passed', held, style)];
   return [wrapped(`missing: ${missing.join(', ')}`, '  '), formatVerdict('inconclusive', held, style)];

@@ -6,7 +6,15 @@ import { nsPerMs } from '../../core/limits.ts';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { clockStepNsMax, driftPpmMax } from '../world/time.ts';
-import { formatShortDuration, fault, faultLabel, formatMilliseconds, namesIn, smaller, type VerbHost } from './fault.ts';
+import {
+  formatShortDuration,
+  fault,
+  faultLabel,
+  formatMilliseconds,
+  namesIn,
+  smaller,
+  type VerbHost,
+} from './fault.ts';
 import { aMachine, checkArguments, type MachineRef, millisecondsBetween } from './fields.ts';
 
 const paceOf = (ppm: number): StructuredMessage =>
@@ -32,7 +40,9 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
     const [ppm, pace] = [Math.abs(actions[0].ppm), paceOf(actions[0].ppm)];
     if (ppm === 0)
       return faultLabel(
-        msg('fault/clock-true-flag', 'clock of {machines} runs at normal speed', { machines: namesIn(actions, nameOf) }),
+        msg('fault/clock-true-flag', 'clock of {machines} runs at normal speed', {
+          machines: namesIn(actions, nameOf),
+        }),
         msg('fault/clock-true-short', 'no drift'),
       );
     return faultLabel(

@@ -89,7 +89,9 @@ const disk = fault('disk', {
       min: formatMilliseconds(action.syncMinNs),
       mean: formatMilliseconds(action.syncMinNs + action.syncMeanNs),
     });
-    return action.lyingSync ? msg('fault/sync-latency-lying', '{latency}, and persists nothing', { latency }) : latency;
+    return action.lyingSync
+      ? msg('fault/sync-latency-lying', '{latency}, and persists nothing', { latency })
+      : latency;
   },
   flag: (actions, nameOf) => {
     const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
@@ -229,7 +231,9 @@ function describeSettings(faults: DiskFaultSettings): StructuredMessage[] {
     writeErrorPer10k !== undefined &&
       msg('fault/write-errors', '{share} of writes fail', { share: formatPercent(writeErrorPer10k) }),
     misdirectPer10k !== undefined &&
-      msg('fault/misdirected-syncs', '{share} of syncs misdirected', { share: formatPercent(misdirectPer10k) }),
+      msg('fault/misdirected-syncs', '{share} of syncs misdirected', {
+        share: formatPercent(misdirectPer10k),
+      }),
     staleReadPer10k !== undefined &&
       msg('fault/stale-reads', '{share} of reads stale', { share: formatPercent(staleReadPer10k) }),
     bitRotPer10k !== undefined &&
@@ -354,7 +358,9 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
     msg('fault/disk-release', 'release the disk of {machine}', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
     faultLabel(
-      msg('fault/disk-release-flag', 'disk of {machines} is released', { machines: namesIn(actions, nameOf) }),
+      msg('fault/disk-release-flag', 'disk of {machines} is released', {
+        machines: namesIn(actions, nameOf),
+      }),
       msg('fault/disk-release-short', 'release {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   repairs: () => true,

@@ -136,7 +136,12 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
      * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
      * stays open.
      */
-    partitionOneWay(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
+    partitionOneWay(
+      this: VerbHost,
+      from: MachineList,
+      to: MachineList,
+      types?: readonly MessageTypeName[],
+    ): void {
       checkArguments('partitionOneWay', { types }, { types: only });
       this.inject({ kind: 'partition', from, to, ...(types === undefined ? {} : { only: types }) });
     },
@@ -144,7 +149,11 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
   menu(target) {
     if (target.kind !== 'link') return [];
     const { type, ...ends } = linkOf(target);
-    const all = ['drop', msg('fault/menu-drop', 'drop every message'), { kind: 'partition', ...ends }] as const;
+    const all = [
+      'drop',
+      msg('fault/menu-drop', 'drop every message'),
+      { kind: 'partition', ...ends },
+    ] as const;
     if (type === undefined) return [all];
     return [
       all,
@@ -366,8 +375,10 @@ function describeRates({
     lossPer10k > 0 && msg('fault/loss-rate', 'lose {share}', { share: formatPercent(lossPer10k) }),
     duplicatePer10k > 0 &&
       msg('fault/duplicate-rate', 'duplicate {share}', { share: formatPercent(duplicatePer10k) }),
-    reorderPer10k > 0 && msg('fault/reorder-rate', 'reorder {share}', { share: formatPercent(reorderPer10k) }),
-    corruptPer10k > 0 && msg('fault/corrupt-rate', 'corrupt {share}', { share: formatPercent(corruptPer10k) }),
+    reorderPer10k > 0 &&
+      msg('fault/reorder-rate', 'reorder {share}', { share: formatPercent(reorderPer10k) }),
+    corruptPer10k > 0 &&
+      msg('fault/corrupt-rate', 'corrupt {share}', { share: formatPercent(corruptPer10k) }),
   ].filter((each) => each !== false);
 }
 

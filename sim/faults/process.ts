@@ -49,7 +49,9 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   flag: (actions, nameOf) => {
     const [{ mode }] = actions;
     const outcome =
-      mode === 'random' ? msg('fault/unsynced-some', 'some unsynced writes survive') : crashModeDescriptions[mode];
+      mode === 'random'
+        ? msg('fault/unsynced-some', 'some unsynced writes survive')
+        : crashModeDescriptions[mode];
     return faultLabel(
       msg('fault/crash-flag', 'crash {machines}: {outcome}', { machines: namesIn(actions, nameOf), outcome }),
       msg('fault/crash-short', 'crash {machines}', { machines: namesIn(actions, nameOf) }),
@@ -178,7 +180,8 @@ const stop = fault('stop', { member: aMachine })({
   does: 'SIGTERM: the process exits after syncing everything (trace event `stopped`)',
   permits: (world, action) => world.machine(action.member).acceptsSignals,
   apply: (world, action, cause) => world.machine(action.member).terminate(cause),
-  describe: (action, nameOf) => msg('fault/stop', 'stop {machine} gracefully', { machine: nameOf(action.member) }),
+  describe: (action, nameOf) =>
+    msg('fault/stop', 'stop {machine} gracefully', { machine: nameOf(action.member) }),
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `stop(${action.member})`,

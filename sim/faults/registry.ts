@@ -9,7 +9,14 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { clockFaults } from './clock.ts';
 import { diskFaultRecords } from './disk.ts';
-import { type AnyAction, type AnyFaultType, faultLabel, type FaultLabel, type NameOf, type MenuTarget } from './fault.ts';
+import {
+  type AnyAction,
+  type AnyFaultType,
+  faultLabel,
+  type FaultLabel,
+  type NameOf,
+  type MenuTarget,
+} from './fault.ts';
 import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
 import { genericFaults, type ScheduledFault, type FaultAction, formatShortTime } from './schedule.ts';
 import { networkFaults } from './network.ts';

@@ -42,7 +42,11 @@ export interface Client {
    * Sends a request to a process's `onRequest`. `to` is one of `members`, or any machine's name. Throws
    * ProgramError if `to` is not exactly one machine, or if the request is not plain data.
    */
-  readonly request: (to: number | string, request: unknown, options?: RequestOptions) => Script<RequestResult>;
+  readonly request: (
+    to: number | string,
+    request: unknown,
+    options?: RequestOptions,
+  ) => Script<RequestResult>;
   /**
    * Sends an HTTP request (default GET). A model gets an `HttpRequest` as input and an `HttpResponse` as
    * output.

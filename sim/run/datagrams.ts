@@ -87,7 +87,8 @@ export function copyData(data: unknown, place = 'a message', depth = 0): unknown
     if (typeof data !== 'function' && typeof data !== 'symbol') return data;
     throw new ProgramError(`${place}: expected data, got a ${typeof data}`);
   }
-  if (depth > nestingMax) throw new ProgramError(`${place}: it has a circular reference, or is nested too deeply`);
+  if (depth > nestingMax)
+    throw new ProgramError(`${place}: it has a circular reference, or is nested too deeply`);
   if (data instanceof Uint8Array) return data.slice();
   if (Array.isArray(data)) return data.map((each) => copyData(each, place, depth + 1));
   if (data instanceof Set) return new Set([...data].map((each) => copyData(each, place, depth + 1)));

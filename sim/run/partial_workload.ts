@@ -20,7 +20,11 @@ const skippedSleepsMax = 10_000;
  * Wraps a client script so that only the given operations run. The script draws the same random values, and
  * each kept range starts at its original time, so removing one operation does not move the others.
  */
-export function* limitOperations(script: Script, operations: readonly KeptOperations[], nowNs: () => number): Script {
+export function* limitOperations(
+  script: Script,
+  operations: readonly KeptOperations[],
+  nowNs: () => number,
+): Script {
   let number = 0;
   let rangeIndex = 0;
   let sleeps = 0;

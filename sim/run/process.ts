@@ -162,7 +162,9 @@ export class ProcessHost {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
     if (delayNs < 1 && ++this.timersAtOnce.count > timersAtOnceMax)
-      throw new ProgramError('endless loop: timers keep firing with zero delay, so virtual time cannot advance');
+      throw new ProgramError(
+        'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
+      );
     this.machine.clock.armTimer(
       this.token(() => callback()),
       Math.round(delayNs),
@@ -229,7 +231,8 @@ export class ProcessHost {
       status.leader !== before.leader
     )
       world.trace.add(Kind.role, machine.number, machine.cause, role, status.epoch ?? 0, status.leader ?? 0);
-    if (status.description !== undefined && status.description !== before.description) this.log(status.description);
+    if (status.description !== undefined && status.description !== before.description)
+      this.log(status.description);
   }
 
   /** Ends the process. */

@@ -232,7 +232,12 @@ export class World implements Topology {
     const ns = this.scheduler.nowNs;
     this.notes.push({ client, ns, topic, data });
     const text = `${topic} ${JSON.stringify(data)}`;
-    this.logs.add({ machine: `c${client}`, atNs: ns, text, event: this.addEvent('note', `c${client} ${text}`) });
+    this.logs.add({
+      machine: `c${client}`,
+      atNs: ns,
+      text,
+      event: this.addEvent('note', `c${client} ${text}`),
+    });
   }
 
   /** Marks a coverage goal as reached. */

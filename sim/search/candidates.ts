@@ -241,7 +241,9 @@ export class Search {
 
   private runOne(candidate: ShrinkCase): { readonly position: number; readonly file: RunFile } | null {
     const file = runCandidate(this.base, candidate);
-    return file !== null && findViolation(file.info, this.target) !== undefined ? { position: 0, file } : null;
+    return file !== null && findViolation(file.info, this.target) !== undefined
+      ? { position: 0, file }
+      : null;
   }
 }
 

@@ -83,7 +83,9 @@ function runFailing(request: RunRequest, check: string | undefined): { file: Run
   const first = runScenario(request);
   const { violations, passed } = first.info.verdict;
   if (violations.length === 0)
-    throw new ShrinkError(`the run ${passed ? 'passes' : 'is inconclusive'}: there is no violation to shrink`);
+    throw new ShrinkError(
+      `the run ${passed ? 'passes' : 'is inconclusive'}: there is no violation to shrink`,
+    );
   const violation = violations.find((each) => check === undefined || each.id === check);
   if (violation === undefined) {
     const names = [...new Set(violations.map((each) => each.id))].join(', ');

@@ -31,7 +31,8 @@ interface LoadCall {
   readonly atNs: number;
   readonly client: string;
   readonly kind: string;
-  readonly description: string; }
+  readonly description: string;
+}
 
 function formatCallLine({ atNs, client, description }: LoadCall): string {
   return `at ${formatShortTime(atNs)}  ${client}: ${description}`;
@@ -41,7 +42,10 @@ function formatCallLine({ atNs, client, description }: LoadCall): string {
  * What an invocation is counted as. One without a `kind` has no arguments, so its description is its name.
  */
 function kindOf(json: string): string {
-  const { kind, description = '' } = JSON.parse(json) as { readonly kind?: string; readonly description?: string };
+  const { kind, description = '' } = JSON.parse(json) as {
+    readonly kind?: string;
+    readonly description?: string;
+  };
   if (kind !== 'other') return kind ?? description;
   // For `client.request`, this field holds the serialized request, which may name its own kind.
   try {

@@ -55,7 +55,10 @@ export const canaryRunsMin = 200;
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
   const { scenarios, firstSeed, shard, canaryEvery } = plan;
   assert(scenarios.length > 0, 'a swarm needs at least one scenario');
-  assert(shard.number >= 1 && shard.number <= shard.count, 'the shard number must be between 1 and the shard count');
+  assert(
+    shard.number >= 1 && shard.number <= shard.count,
+    'the shard number must be between 1 and the shard count',
+  );
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = (run - position) / scenarios.length;

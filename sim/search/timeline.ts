@@ -120,7 +120,10 @@ export class Timeline {
     const { keyframesMax = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
     const { msApart = defaultMsApart, megabytes = defaultMegabytes } = options;
     this.apart = clock === undefined ? eventsApart : msApart;
-    assert(keyframesMax >= 1 && this.apart > 0, 'a timeline needs at least one keyframe and a positive keyframe spacing');
+    assert(
+      keyframesMax >= 1 && this.apart > 0,
+      'a timeline needs at least one keyframe and a positive keyframe spacing',
+    );
     this.request = request;
     this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
     this.keyframesMax = keyframesMax;
@@ -259,7 +262,8 @@ export class Timeline {
     let best: Keyframe | null = null;
     for (const keyframe of this.slots) {
       if (keyframe.run !== null) continue;
-      if (best === null || Math.abs(keyframe.atNs - lastSeekNs) < Math.abs(best.atNs - lastSeekNs)) best = keyframe;
+      if (best === null || Math.abs(keyframe.atNs - lastSeekNs) < Math.abs(best.atNs - lastSeekNs))
+        best = keyframe;
     }
     return best === null ? null : { run: this.open(), nowNs: 0, keyframe: best };
   }
@@ -355,7 +359,11 @@ function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
  * Returns the request that runs the part before a fork: with the nemesis for `nemesis`, else with the
  * recorded schedule.
  */
-export function beginningOf(request: RunRequest, recorded: readonly ScheduledFault[], rest: ForkContinuation): RunRequest {
+export function beginningOf(
+  request: RunRequest,
+  recorded: readonly ScheduledFault[],
+  rest: ForkContinuation,
+): RunRequest {
   const { faultSchedule: _, ...live } = request;
   return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
 }

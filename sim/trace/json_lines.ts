@@ -189,7 +189,8 @@ export class JsonLinesReader {
 
   private takeHeader(value: Readonly<Record<string, unknown>>): void {
     const head = value as unknown as Partial<LinesHeader>;
-    if (head.format !== linesFormat) throw this.formatError(`a header with "format": "${linesFormat}"`, head.format);
+    if (head.format !== linesFormat)
+      throw this.formatError(`a header with "format": "${linesFormat}"`, head.format);
     if (head.version !== linesVersion) throw this.formatError(`"version": ${linesVersion}`, head.version);
     this.info = parseRunInfo(head.info);
     for (const [lane, { name }] of this.info.lanes.entries()) this.lanes.set(name, lane);
@@ -203,7 +204,8 @@ export class JsonLinesReader {
     const kind = kindNumbers.get(value['kind']);
     if (kind === undefined) throw this.formatError('"kind" to be a known event kind', value['kind']);
     const lane = this.lanes.get(value['lane']) ?? value['lane'];
-    if (!isWhole(lane, 0, lanesMax)) throw this.formatError('"lane" to be listed in the run info', value['lane']);
+    if (!isWhole(lane, 0, lanesMax))
+      throw this.formatError('"lane" to be listed in the run info', value['lane']);
     if (value['event'] !== trace.length) throw this.formatError(`"event": ${trace.length}`, value['event']);
     const timeNs = value['ns'];
     if (!isWhole(timeNs, trace.nowNs, Number.MAX_SAFE_INTEGER))

@@ -165,7 +165,6 @@ export interface RecordedEvents {
   readonly textCount: number;
 }
 
-
 /** An invalid trace file. The message states what was expected and found. Callers add the file name. */
 export class TraceFormatError extends MessageError {
   override readonly name = 'TraceFormatError';

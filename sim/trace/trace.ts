@@ -122,8 +122,14 @@ export class Trace {
    * identical rows.
    */
   shareColumns(other: Trace): void {
-    assert(other.length >= this.length && other.kinds.length > 0, 'the shared trace must be at least as long as this one');
-    assert(other.digestBefore(this.length) === this.digestBefore(this.length), 'the shared trace must have the same prefix');
+    assert(
+      other.length >= this.length && other.kinds.length > 0,
+      'the shared trace must be at least as long as this one',
+    );
+    assert(
+      other.digestBefore(this.length) === this.digestBefore(this.length),
+      'the shared trace must have the same prefix',
+    );
     this.takeColumns(other, (column) => column);
   }
 

@@ -81,7 +81,9 @@ export class ScriptRunner {
     if (nowNs !== this.resumedNs) this.resumesWithoutDelay = 0;
     this.resumedNs = nowNs;
     const step =
-      ++this.resumesWithoutDelay < resumesWithoutDelayMax ? this.script.next(result) : this.script.throw(livelockError());
+      ++this.resumesWithoutDelay < resumesWithoutDelayMax
+        ? this.script.next(result)
+        : this.script.throw(livelockError());
     if (step.done === true) {
       this.done = true;
       this.waiting = null;

@@ -197,7 +197,10 @@ function benchReading(): Figure {
     lines.push(withHead.slice(withHead.indexOf('\n') + 1));
   });
   const text = lines.splice(0).join('');
-  const value = milliseconds(() => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict, 'linearizable');
+  const value = milliseconds(
+    () => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict,
+    'linearizable',
+  );
   return {
     name: 'store: 1M operations as JSON lines, parsed and checked',
     unit: 'ms',

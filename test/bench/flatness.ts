@@ -63,7 +63,13 @@ function overMinutes(make: MakeCluster): Figure[] {
   return [
     { name: 'cost of a trace event in the first minutes', unit: 'µs of CPU', value: early },
     { name: 'cost of a trace event after an hour', unit: 'µs of CPU', value: late },
-    { name: 'an hour to a minute', unit: 'times the cost', value: late / early, target: ratioMax, lower: true },
+    {
+      name: 'an hour to a minute',
+      unit: 'times the cost',
+      value: late / early,
+      target: ratioMax,
+      lower: true,
+    },
   ];
 }
 

@@ -67,7 +67,8 @@ async function main(): Promise<number> {
   writeFileSync(values.out, `${JSON.stringify({ detcd: version, machine, figures }, null, 2)}\n`);
   process.stdout.write(`written to ${values.out}\n`);
   const missed = figures.filter((figure) => !isMet(figure));
-  if (missed.length > 0) process.stdout.write(`targets missed: ${missed.map(({ name }) => name).join('; ')}\n`);
+  if (missed.length > 0)
+    process.stdout.write(`targets missed: ${missed.map(({ name }) => name).join('; ')}\n`);
   return values['require-targets'] === true && missed.length > 0 ? 1 : 0;
 }
 

@@ -213,7 +213,12 @@ function explored(): Figure[] {
     actions = found.transitions;
   });
   return [
-    { name: 'explore, three members', unit: `actions ${perSecond}`, value: actions / seconds, target: 100_000 },
+    {
+      name: 'explore, three members',
+      unit: `actions ${perSecond}`,
+      value: actions / seconds,
+      target: 100_000,
+    },
   ];
 }
 

@@ -23,7 +23,9 @@ describePage('running scenarios in the viewer', (stage) => {
     expect(await page.locator('.try a').allTextContents()).toContain('leader-isolated');
     await page.goto(`${stage.home}#scenario=no-such-scenario`);
     await page.waitForSelector('.error');
-    expect(await page.locator('.error').textContent()).toMatch(/no-such-scenario.*there are .*leader-isolated/s);
+    expect(await page.locator('.error').textContent()).toMatch(
+      /no-such-scenario.*there are .*leader-isolated/s,
+    );
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -33,48 +33,51 @@ describePage('an empty cluster', (stage) => {
     return { page, errors };
   }
 
-  it.each([3, 5])('of %i members accepts a put, loses its leader, and still serves the value', async (members) => {
-    const { page, errors } = await start(members);
-    await page.keyboard.press('p');
-    expect(await page.evaluate('document.activeElement.id')).toBe('call-key');
-    expect(await accessProblems(page)).toEqual([]);
-    await page.keyboard.type('city');
-    await page.keyboard.press('Tab');
-    await page.keyboard.type('Rome');
-    await page.keyboard.press('Enter');
-    await waitForResult(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
-    const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
-    await leaderLabel(page).click({ button: 'right' });
-    await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
-    await page.locator('.lane-label', { hasText: first }).filter({ hasText: 'down' }).waitFor();
+  it.each([3, 5])(
+    'of %i members accepts a put, loses its leader, and still serves the value',
+    async (members) => {
+      const { page, errors } = await start(members);
+      await page.keyboard.press('p');
+      expect(await page.evaluate('document.activeElement.id')).toBe('call-key');
+      expect(await accessProblems(page)).toEqual([]);
+      await page.keyboard.type('city');
+      await page.keyboard.press('Tab');
+      await page.keyboard.type('Rome');
+      await page.keyboard.press('Enter');
+      await waitForResult(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
+      const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
+      await leaderLabel(page).click({ button: 'right' });
+      await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
+      await page.locator('.lane-label', { hasText: first }).filter({ hasText: 'down' }).waitFor();
 
-    // Use the menu of a client's lane. The form remembers the key.
-    await page.locator('.lane-label', { hasText: 'c2' }).click({ button: 'right' });
-    await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
-    expect(await page.locator('#call-client').inputValue()).toBe('2');
-    await page.keyboard.press('Enter');
-    await waitForResult(page, /^c2: get city *= Rome, after [\d.]+ m?s$/);
-    expect(await leaderLabel(page).textContent()).not.toContain(first);
+      // Use the menu of a client's lane. The form remembers the key.
+      await page.locator('.lane-label', { hasText: 'c2' }).click({ button: 'right' });
+      await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
+      expect(await page.locator('#call-client').inputValue()).toBe('2');
+      await page.keyboard.press('Enter');
+      await waitForResult(page, /^c2: get city *= Rome, after [\d.]+ m?s$/);
+      expect(await leaderLabel(page).textContent()).not.toContain(first);
 
-    // Clicking the result selects its event on the timeline.
-    await newest(page).click();
-    expect(await page.locator('.inspector').textContent()).toContain('get city');
-    await page.keyboard.press('Escape');
-    await page.getByRole('button', { name: `Finish and check` }).click();
-    await page.waitForSelector('.verdict.passed');
-    const digest = await page.locator('.facts code').first().textContent();
-    await page.keyboard.press('r');
-    expect(await page.locator('.done-list').textContent()).toMatch(
-      /c1: put city = Rome.*crash n.*c2: get city/s,
-    );
-    const replayed = detcdHere('replay', await save(page, 'Save the trace'), '--json');
-    expect(JSON.parse(replayed.out)).toMatchObject({ same: true, found: digest });
-    const scenario = await save(page, 'Save the fault schedule as a scenario');
-    const run = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', '--json');
-    expect([run.code, run.err]).toEqual([0, '']);
-    expect(errors).toEqual([]);
-    await page.close();
-  });
+      // Clicking the result selects its event on the timeline.
+      await newest(page).click();
+      expect(await page.locator('.inspector').textContent()).toContain('get city');
+      await page.keyboard.press('Escape');
+      await page.getByRole('button', { name: `Finish and check` }).click();
+      await page.waitForSelector('.verdict.passed');
+      const digest = await page.locator('.facts code').first().textContent();
+      await page.keyboard.press('r');
+      expect(await page.locator('.done-list').textContent()).toMatch(
+        /c1: put city = Rome.*crash n.*c2: get city/s,
+      );
+      const replayed = detcdHere('replay', await save(page, 'Save the trace'), '--json');
+      expect(JSON.parse(replayed.out)).toMatchObject({ same: true, found: digest });
+      const scenario = await save(page, 'Save the fault schedule as a scenario');
+      const run = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', '--json');
+      expect([run.code, run.err]).toEqual([0, '']);
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
 
   it('of one member supports a kept-alive lease, a watch, and a request to a named member', async () => {
     const { page, errors } = await start(1);

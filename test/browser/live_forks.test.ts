@@ -192,7 +192,9 @@ describePage('live runs and forks', (stage) => {
     await page.waitForSelector('.verdict.violated');
     await page.keyboard.press('d');
     await page.waitForSelector('.difference-text');
-    expect(await page.locator('.difference-text').textContent()).toMatch(/this run[\d.]+ s: fault: partition/);
+    expect(await page.locator('.difference-text').textContent()).toMatch(
+      /this run[\d.]+ s: fault: partition/,
+    );
     expect(await page.locator('.second-name').textContent()).toMatch(/^without partition /);
     await page.keyboard.press('d');
     await page.keyboard.press('r');

@@ -38,7 +38,9 @@ describePage('layout stability', (stage) => {
     expect((await causes.allTextContents()).join('\n')).toMatch(
       /The network is partitioned.*is leader in term 8, and n2 does not know it.*n2 responds, still as leader of term 7/s,
     );
-    expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(/is leader in term 8/);
+    expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
+      /is leader in term 8/,
+    );
     expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);

@@ -80,7 +80,9 @@ it('a custom model finds a stale read despite forty writes with unknown outcomes
     { client: 'a', input: 1, output: 1, start: 1, end: 2 },
     { client: 'a', input: 'read', output: 0, start: 3, end: 4 },
   ] as const;
-  expect(checkAgainstModel(calls([...lost, ...seen]), register, { stepsMax: 100_000 }).verdict).toBe('violation');
+  expect(checkAgainstModel(calls([...lost, ...seen]), register, { stepsMax: 100_000 }).verdict).toBe(
+    'violation',
+  );
 });
 
 it('peeking into a bag removes nothing', () => {

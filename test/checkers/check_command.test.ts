@@ -92,7 +92,8 @@ describe('detcd check FILE...', () => {
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),
     );
     writeFileSync(file('back.edn'), events.join('\n'));
-    const checkWithKeys = (name: string, keys: string): unknown => detcdHere('check', file(name), '--keys', keys);
+    const checkWithKeys = (name: string, keys: string): unknown =>
+      detcdHere('check', file(name), '--keys', keys);
     expect(checkWithKeys('back.edn', 'wfr')).toMatchObject({ code: 0 });
     expect(checkWithKeys('back.edn', 'linearizable')).toMatchObject({
       code: 1,

@@ -159,10 +159,7 @@ describe('detcd check FOLDER', () => {
     const badWatch = report('bad-watch', { 'client-1': { operations: first, watches: [{ Request: {} }] } });
     const none = report('none', { 'client-1': {}, other: { operations: first } });
     for (const [folder, message] of [
-      [
-        cut,
-        join('client-1', 'operations.json: line 3: expected a whole JSON object, found a truncated one'),
-      ],
+      [cut, join('client-1', 'operations.json: line 3: expected a whole JSON object, found a truncated one')],
       [odd, join('client-1', 'operations.json: line 1: expected field Input.Type to be one of range')],
       [badWatch, join('client-1', 'watch.json: line 1: expected field Request.Key to be a text')],
       [none, "expected a report of etcd's robustness suite"],

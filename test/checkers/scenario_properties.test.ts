@@ -303,19 +303,24 @@ describe('consistency models', () => {
     zookeeper: [create, create],
   };
 
-  it.each(allScenarios.filter(({ model }) => model !== undefined))('$name reports a violation', (scenario) => {
-    const history = calls(
-      (histories[systemOf(scenario)] ?? []).map(([input, output], client) => ({
-        client,
-        input,
-        output,
-        start: 10 * client,
-        end: 10 * client + 5,
-      })),
-    );
-    expect(checkModel(scenario, () => history.slice(0, -1)).violations).toEqual([]);
-    expect(checkModel(scenario, () => history).violations).toMatchObject([{ id: 'history/linearizability' }]);
-  });
+  it.each(allScenarios.filter(({ model }) => model !== undefined))(
+    '$name reports a violation',
+    (scenario) => {
+      const history = calls(
+        (histories[systemOf(scenario)] ?? []).map(([input, output], client) => ({
+          client,
+          input,
+          output,
+          start: 10 * client,
+          end: 10 * client + 5,
+        })),
+      );
+      expect(checkModel(scenario, () => history.slice(0, -1)).violations).toEqual([]);
+      expect(checkModel(scenario, () => history).violations).toMatchObject([
+        { id: 'history/linearizability' },
+      ]);
+    },
+  );
 });
 
 function systemOf({ name }: CompleteScenario): string {

@@ -19,7 +19,7 @@ describe('a member that stops by itself', () => {
     checks.health.onStopped(1, 'sync failed', 1);
     expect(messages()).toEqual([]);
     checks.health.onStopped(2, 'no log', 0);
-    expect(messages()).toEqual(["n2 failed, although its disk had no fault: no log"]);
+    expect(messages()).toEqual(['n2 failed, although its disk had no fault: no log']);
     expect(checks.violations[0]?.invariant).toBe('healthyDisk');
   });
 
@@ -48,7 +48,9 @@ describe('a member’s view of the membership', () => {
     checks.health.onMembers(1, 15, [voter(1), learner(4)], false);
     expect(messages()).toEqual([]);
     checks.health.onMembers(1, 25, [voter(1), learner(4)], false);
-    expect(messages()).toEqual(['at entry 25, n1 has the members n1, n4 (learner), but before they were n1, n4']);
+    expect(messages()).toEqual([
+      'at entry 25, n1 has the members n1, n4 (learner), but before they were n1, n4',
+    ]);
   });
 
   it('is checked only after some member was observed to apply the change', () => {

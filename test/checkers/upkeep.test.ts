@@ -47,7 +47,7 @@ describe('queues stay bounded', () => {
     [
       'watchControls',
       watchControlSlots + 1,
-      "n1 has 17 control responses queued on a watch stream; the limit is 16",
+      'n1 has 17 control responses queued on a watch stream; the limit is 16',
     ],
     ['overdueNs', 5_000_000, 'on n1, a proposal or read was still pending 5 ms after its timeout'],
   ];
@@ -123,7 +123,9 @@ describe('compaction removes nothing readable', () => {
 
 it('the run’s knobs set the limits, not etcd’s defaults', () => {
   const bounds = { inflightMessagesMax: 3, watchChannelSlots: 1, watchControlSlots: 1 };
-  const violations = found(({ local: upkeep }) => upkeep.onGauges(1, { ...calm, inflightMessages: 4 }, bounds));
+  const violations = found(({ local: upkeep }) =>
+    upkeep.onGauges(1, { ...calm, inflightMessages: 4 }, bounds),
+  );
   expect(JSON.stringify(violations)).toContain('the limit is 3');
 });
 

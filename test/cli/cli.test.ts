@@ -70,9 +70,7 @@ describe('detcd', () => {
     expect(first.code).toBe(1);
     // The seed decides which check fails first. Whitespace is normalized to ignore line wrapping.
     const output = first.out.replaceAll(/\s+/g, ' ');
-    expect(output).toMatch(
-      /(history\/linearizability|raft\/commit-quorum): .* FAILED \1/,
-    );
+    expect(output).toMatch(/(history\/linearizability|raft\/commit-quorum): .* FAILED \1/);
     const reproduce = /reproduce\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
     const second = detcdHere(...reproduce.split(' '), '--no-out');
     expect(second.code).toBe(1);

@@ -78,7 +78,9 @@ describe('detcd dump-logs', () => {
       return JSON.stringify(describeEntry(makeEntry(1, 1, EntryType.confChangeV2, change)));
     };
     expect(describeChange()).toContain('leave the joint configuration');
-    expect(describeChange(ConfChangeTransition.jointExplicit)).toContain('no change (joint, left on request)');
+    expect(describeChange(ConfChangeTransition.jointExplicit)).toContain(
+      'no change (joint, left on request)',
+    );
   });
 
   it('accepts a data directory, its member or wal subdirectory, or a folder of WAL files', () => {
@@ -140,7 +142,7 @@ describe('detcd dump-logs', () => {
     const wal = { ...dumpWal(new ReadOnlyDisk(whole()), 'member/wal'), entries };
     const text = logsText({ wal, snaps: [], selection: { from: 0, limit: Infinity } }, (plain) => plain);
     expect(text).toContain(`entries: 200,000, index 1 to ${count}`);
-    expect(text).toContain('\n  200000     1  empty: the first entry of a leader\'s term');
+    expect(text).toContain("\n  200000     1  empty: the first entry of a leader's term");
   });
 
   it('loses only the entries after a truncation at any byte of the last file, and never throws', () => {

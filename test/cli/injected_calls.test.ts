@@ -22,18 +22,7 @@ describe('detcd fork with calls', () => {
 
   it('makes the calls, and the fork replays to its digest', () => {
     const out = join(folder, 'forked');
-    const forked = detcdHere(
-      'fork',
-      trace,
-      '--at',
-      '2s',
-      '--inject',
-      put,
-      '--inject',
-      get,
-      '--out',
-      out,
-    );
+    const forked = detcdHere('fork', trace, '--at', '2s', '--inject', put, '--inject', get, '--out', out);
     expect([forked.code, forked.err]).toEqual([0, '']);
     const path = join(out, 'trace.detcd');
     const replayed = JSON.parse(detcdHere('replay', path, '--json').out) as { same: boolean };

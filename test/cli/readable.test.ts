@@ -90,6 +90,8 @@ describe('entry descriptions', () => {
       'lease revoke ID=4d field 5 (3 bytes) field 6',
     );
     expect(describeData(message([10, message([1, 9])])).text).toBe('alarm action=9 alarm=NONE');
-    expect(describeData(message([3, 1], [1, 1], [2, 7]), EntryType.confChange).text).toBe('change of type 7 1');
+    expect(describeData(message([3, 1], [1, 1], [2, 7]), EntryType.confChange).text).toBe(
+      'change of type 7 1',
+    );
   });
 });

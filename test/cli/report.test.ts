@@ -62,6 +62,8 @@ describe('detcd list', () => {
       (JSON.parse(detcdHere('list', ...words, '--json').out) as { name: string }[]).map(({ name }) => name);
     expect(names('REDIS', 'redis-wait')).toEqual(['redis-wait']);
     expect(names('redis')).not.toContain('leader-isolated');
-    expect(detcdHere('list', 'redis-wait').out).toMatch(/^Redis model\n {2}redis-wait {2}\d+ members.*\n {4}\w/);
+    expect(detcdHere('list', 'redis-wait').out).toMatch(
+      /^Redis model\n {2}redis-wait {2}\d+ members.*\n {4}\w/,
+    );
   });
 });

@@ -40,7 +40,10 @@ export function detcdHere(...args: string[]): CliResult {
   return { code, ...written };
 }
 
-function captureOutput<Result>(work: () => Result): { code: Result; written: Pick<CliResult, 'out' | 'err'> } {
+function captureOutput<Result>(work: () => Result): {
+  code: Result;
+  written: Pick<CliResult, 'out' | 'err'>;
+} {
   const written = { out: '', err: '' };
   const catching = (stream: NodeJS.WriteStream, name: 'out' | 'err') =>
     vi.spyOn(stream, 'write').mockImplementation((text) => {

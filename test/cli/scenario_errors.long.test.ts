@@ -37,7 +37,9 @@ it('an error in a scenario is reported with its line and column, and without a s
   expect(errorOf('half', 'nemesis.links({ lossPer10k: 0.5 });')).toMatch(
     /^3:7: links: expected `lossPer10k` to be a whole number from 0 to 10000, found 0.5/,
   );
-  expect(errorOf('client', 'nemesis.partitionClient(2);')).toMatch(/^3:7: there is no client 2: the run has 1/);
+  expect(errorOf('client', 'nemesis.partitionClient(2);')).toMatch(
+    /^3:7: there is no client 2: the run has 1/,
+  );
   expect(errorOf('clock', 'Date.now();')).toMatch(/^3:\d+: Date.now was called during a run/);
   expect(errorOf('past', 'yield* client.sleep(-1);', 'workload')).toMatch(
     /^5:\d+: sleep: expected milliseconds from 0 on, got -1/,

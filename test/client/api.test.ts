@@ -68,7 +68,8 @@ describe('the script API', () => {
     expect(world.last.request).toEqual(request);
     const response = done(request.kind, { marked: true });
     world.respond(response);
-    const whole = name === 'call' ? response : Object.values(response).find((part) => typeof part === 'object');
+    const whole =
+      name === 'call' ? response : Object.values(response).find((part) => typeof part === 'object');
     expect(task.result).toEqual({ status: 'ok', response: whole });
   });
 });

@@ -40,7 +40,8 @@ function lateCalls(workload: Workload, slow: boolean): number {
     workload,
     *nemesis(nemesis) {
       yield* nemesis.sleep(4000);
-      if (slow) for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 200, syncMeanMs: 1 });
+      if (slow)
+        for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 200, syncMeanMs: 1 });
     },
   };
   const run = openRun({ scenario, seed: '1' });

@@ -16,7 +16,13 @@ export interface DifferentialOptions {
 }
 
 /** Throws on the first undocumented difference. */
-export async function runDifferential({ seed, runs, stepsMax, only, makeOurs }: DifferentialOptions): Promise<Tally> {
+export async function runDifferential({
+  seed,
+  runs,
+  stepsMax,
+  only,
+  makeOurs,
+}: DifferentialOptions): Promise<Tally> {
   const tally: Tally = { calls: 0, byKind: new Map(), differences: new DifferenceCounts() };
   const pairs = new Pairs(makeOurs);
   try {

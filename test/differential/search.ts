@@ -65,7 +65,11 @@ export async function expectNoDifference(
  * Removes steps that the mismatch does not need, first in large chunks and then one by one. fast-check only
  * simplifies steps.
  */
-async function withoutIdleSteps({ pairs, tally }: Search, found: Counterexample, deadline: number): Promise<Counterexample> {
+async function withoutIdleSteps(
+  { pairs, tally }: Search,
+  found: Counterexample,
+  deadline: number,
+): Promise<Counterexample> {
   let smallest = found;
   for (let size = found.steps.length >> 1; size > 0; size >>= 1) {
     for (let end = smallest.steps.length - 1; end > 0 && Date.now() < deadline; end -= size) {
@@ -81,7 +85,10 @@ async function withoutIdleSteps({ pairs, tally }: Search, found: Counterexample,
   return smallest;
 }
 
-async function formatReport({ pairs, tally, seed }: Search, { steps, mismatch }: Counterexample): Promise<string> {
+async function formatReport(
+  { pairs, tally, seed }: Search,
+  { steps, mismatch }: Counterexample,
+): Promise<string> {
   const rerun = await compareFresh(pairs, tally, steps);
   return [
     `the responses differ (seed ${seed}), after ${steps.length} steps from a fresh start:`,

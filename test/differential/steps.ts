@@ -19,7 +19,8 @@ export const anonymous: Identity = 'anonymous';
  */
 export function describeStep(step: Step): string {
   const { as } = step;
-  const caller = as === 'anonymous' ? '' : as === 'forger' ? ' (forged token)' : ` (${as.user}, ${as.token} token)`;
+  const caller =
+    as === 'anonymous' ? '' : as === 'forger' ? ' (forged token)' : ` (${as.user}, ${as.token} token)`;
   const { kind } = step.request;
   const body = (step.request as unknown as Readonly<Record<string, unknown>>)[kind];
   return `${step.kind === 'watch' ? 'watch ' : ''}${kind}${caller} ${describeValue(body)}`;

@@ -126,7 +126,9 @@ describe('every failpoint', () => {
     ({ sites }) => {
       const { info, trace } = runScenario({ scenario: armed(sites), seed: '1' });
       const texts = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
-      const ended = sites.filter((site) => texts.some((text) => text.endsWith(`crashed at failpoint ${site}`)));
+      const ended = sites.filter((site) =>
+        texts.some((text) => text.endsWith(`crashed at failpoint ${site}`)),
+      );
       expect(ended).toEqual(sites);
       expect(info.verdict.violations.map(({ message }) => message)).toEqual([]);
       expect(info.verdict.passed).toBe(true);

@@ -96,7 +96,8 @@ const examples = [
 const run = ({ script, members }: (typeof examples)[number]): EtcdScenario =>
   scenarioWith(script, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
 
-it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => { const scenario = run(example);
+it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => {
+  const scenario = run(example);
   const file = passed(scenario);
   expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
   const list = JSON.parse(JSON.stringify(file.info.faultSchedule)) as readonly unknown[];

@@ -54,7 +54,13 @@ describe('faults take effect, are recorded and replay', () => {
       yield* nemesis.sleep(wait);
       nemesis.heal();
     });
-    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['partition', 'partition', 'heal', 'partition', 'heal']);
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual([
+      'partition',
+      'partition',
+      'heal',
+      'partition',
+      'heal',
+    ]);
     expect(dropsFor(file, 'partition')).toBeGreaterThan(10);
     const { trace } = file;
     const from = argument('drop', 'from');

@@ -158,9 +158,11 @@ describe('an injected watch', () => {
       { durationMs: 4500 },
     );
     const file = runScenario({ scenario, seed: '1' });
-    const received = rows(file, 'watched', (row) => file.trace.arg(row, argument('watched', 'count')) > 0).map(
-      (row) => `${file.trace.arg(row, 0)} ${file.trace.text(row, argument('watched', 'text'))}`,
-    );
+    const received = rows(
+      file,
+      'watched',
+      (row) => file.trace.arg(row, argument('watched', 'count')) > 0,
+    ).map((row) => `${file.trace.arg(row, 0)} ${file.trace.text(row, argument('watched', 'text'))}`);
     expect(received.some((text) => text.startsWith('1 ') && text.includes('put job/2 = y'))).toBe(true);
     expect(received.some((text) => text.startsWith('2 ') && text.includes('put job/2 = y'))).toBe(true);
     expect(file.info.verdict.checks.some(({ id, status }) => /watch/.test(id) && status === 'passed')).toBe(
@@ -172,7 +174,12 @@ describe('an injected watch', () => {
 });
 
 describe('a call in the fault schedule', () => {
-  const via: ScheduledFault = { atNs: 9, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 3 } };
+  const via: ScheduledFault = {
+    atNs: 9,
+    kind: 'call',
+    client: 2,
+    request: { kind: 'get', key: 'a', via: 3 },
+  };
 
   it('is removed by the shrinker if the failure does not depend on it', () => {
     const broken = {

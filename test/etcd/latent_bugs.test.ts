@@ -303,7 +303,9 @@ describe('the invariants detect a latent bug', () => {
 
   it('an unjustified rejection', () => {
     vi.spyOn(requests, 'refuse').mockReturnValue(errors.notSupportedForLearner);
-    expect(found(1, {})).toMatch(/^justifiedRejections: n1 rejects a put with ".* for learner", but that reason does not apply/);
+    expect(found(1, {})).toMatch(
+      /^justifiedRejections: n1 rejects a put with ".* for learner", but that reason does not apply/,
+    );
   });
 
   const sending = (...all: ClientRequest[]): Partial<EtcdScenario> => ({
@@ -403,7 +405,9 @@ describe('the invariants detect a latent bug', () => {
 
     it('that does not retry', () => {
       vi.spyOn(Calls.prototype, 'onRetry').mockImplementation(nothing);
-      expect(found(8, bounced)).toMatch(/^attempts: c1, call \d+: the client gave up although there was time/);
+      expect(found(8, bounced)).toMatch(
+        /^attempts: c1, call \d+: the client gave up although there was time/,
+      );
     });
 
     it('that opens no new stream', () => {
@@ -461,7 +465,9 @@ describe('the invariants detect a latent bug', () => {
     };
     expect(found(4, handedOver)).toBe('');
     vi.spyOn(LeaseClock.prototype, 'demote').mockImplementation(nothing);
-    expect(found(4, handedOver)).toMatch(/^liveness: for 0.3 s, n\d has been expiring leases although it is not the leader/);
+    expect(found(4, handedOver)).toMatch(
+      /^liveness: for 0.3 s, n\d has been expiring leases although it is not the leader/,
+    );
   });
 
   it('an authentication request that is ignored', () => {
@@ -471,7 +477,9 @@ describe('the invariants detect a latent bug', () => {
     });
     expect(found(5, signIn)).toBe('');
     vi.spyOn(requests, 'route').mockImplementation(nothing);
-    expect(found(5, signIn)).toMatch(/^liveness: for 0.3 s, n1 has not responded to the authenticate of call/);
+    expect(found(5, signIn)).toMatch(
+      /^liveness: for 0.3 s, n1 has not responded to the authenticate of call/,
+    );
     // With constant auth changes the request legitimately starts over each time.
     let revision = 0;
     vi.spyOn(AuthStore.prototype, 'revision', 'get').mockImplementation(() => ++revision);
@@ -506,7 +514,9 @@ describe('the invariants detect a latent bug', () => {
     vi.spyOn(Backend.prototype, 'hash').mockReturnValue(0);
     expect(found(3, compacting)).toBe("audited: n1's backend has change 3.0, but a copy of it does not");
     vi.spyOn(MvccStore.prototype, 'compacting', 'get').mockReturnValue(false);
-    expect(found(4, compacting)).toMatch(/^audited: on n1, the compaction at revision 3 is neither finished nor/);
+    expect(found(4, compacting)).toMatch(
+      /^audited: on n1, the compaction at revision 3 is neither finished nor/,
+    );
   });
 
   it('a client that does not renew a kept lease', () => {
@@ -656,7 +666,9 @@ describe('the invariants detect a latent bug', () => {
     it('it is rejected although the cluster is healthy', () => {
       expect(found(12, unstarted)).toBe('');
       vi.spyOn(PeerLinks.prototype, 'connectedSince').mockReturnValue(false);
-      expect(found(12, unstarted)).toMatch(/^justifiedRejections: n\d rejects a member add .*unhealthy cluster/);
+      expect(found(12, unstarted)).toMatch(
+        /^justifiedRejections: n\d rejects a member add .*unhealthy cluster/,
+      );
     });
 
     it('control: a member that has just restarted may reject it', () => {
@@ -742,7 +754,9 @@ describe('the invariants detect a latent bug', () => {
       request.call(
         this,
         id,
-        original.kind === 'create' ? { ...original, create: { ...original.create, fragment: false } } : original,
+        original.kind === 'create'
+          ? { ...original, create: { ...original.create, fragment: false } }
+          : original,
       );
     });
     expect(found(4, small)).toMatch(/^boundedQueues: n1 has 243 bytes in one watch response/);
@@ -820,7 +834,9 @@ describe('the invariants detect a latent bug', () => {
     };
     expect(found(4, { workload })).toBe('');
     vi.spyOn(TrackedTokens.prototype, 'invalidateUser').mockImplementation(nothing);
-    expect(found(4, { workload })).toMatch(/^audited: on n1, a token of u is still valid after the password changed/);
+    expect(found(4, { workload })).toMatch(
+      /^audited: on n1, a token of u is still valid after the password changed/,
+    );
   });
 
   it('guessable tokens', () => {
@@ -889,7 +905,9 @@ describe('the invariants detect a latent bug', () => {
     };
     expect(found(3, { workload })).toBe('');
     vi.spyOn(Member.prototype, 'onRequest').mockImplementation(nothing);
-    expect(found(3, { workload })).toMatch(/^justifiedRejections: n1 accepts a member remove .* not enough started/);
+    expect(found(3, { workload })).toMatch(
+      /^justifiedRejections: n1 accepts a member remove .* not enough started/,
+    );
   });
 
   it('an entry that locks the backend twice, which allows a commit in between', () => {

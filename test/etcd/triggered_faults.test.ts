@@ -67,10 +67,13 @@ it.each([
   expect(Array.from({ length: 60 }, (_, at) => at + 1).some(hasFault)).toBe(true);
 });
 
-it.each(['member/wal/', '/member/wal', './member', ''])('"%s" is rejected as the folder of slowDisk', (under) => {
-  const scenario = scenarioWith(function* (nemesis) {
-    yield* nemesis.sleep(1);
-    nemesis.slowDisk(1, { syncMinMs: 1, syncMeanMs: 1, under });
-  });
-  expect(() => runScenario({ scenario, seed: '1' })).toThrow(/under.*a folder such as "data\/log"/);
-});
+it.each(['member/wal/', '/member/wal', './member', ''])(
+  '"%s" is rejected as the folder of slowDisk',
+  (under) => {
+    const scenario = scenarioWith(function* (nemesis) {
+      yield* nemesis.sleep(1);
+      nemesis.slowDisk(1, { syncMinMs: 1, syncMeanMs: 1, under });
+    });
+    expect(() => runScenario({ scenario, seed: '1' })).toThrow(/under.*a folder such as "data\/log"/);
+  },
+);

@@ -107,7 +107,9 @@ describe('the verdict', () => {
         .flatMap(({ evidence }) => evidence);
       expect(new Set(marked).size).toBe(marked.length);
     }
-    const clientVisible = infos.filter(({ verdict }) => verdict.violations[0]?.id === 'history/linearizability');
+    const clientVisible = infos.filter(
+      ({ verdict }) => verdict.violations[0]?.id === 'history/linearizability',
+    );
     expect(clientVisible.length).toBeGreaterThan(0);
     expect(clientVisible[0]?.verdict.violations[0]?.operations.length).toBeGreaterThan(0);
   });

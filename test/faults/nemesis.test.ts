@@ -150,7 +150,9 @@ describe('the default nemesis', () => {
 
   it("injects generic faults and the services' own", () => {
     expect(kindsWith({})).toEqual(
-      new Set('crash kill restart pause resume partition heal links disk clockDrift clockStep heat'.split(' ')),
+      new Set(
+        'crash kill restart pause resume partition heal links disk clockDrift clockStep heat'.split(' '),
+      ),
     );
   });
 

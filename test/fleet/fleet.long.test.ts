@@ -150,7 +150,8 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const { db, submitted, worker } = await fleetOf('bisect', folder);
     const notifications: unknown[] = [];
     const hook = createServer(
-      (request, response) => void json(request).then((body) => response.end(String(notifications.push(body)))),
+      (request, response) =>
+        void json(request).then((body) => response.end(String(notifications.push(body)))),
     ).listen(0);
     onTestFinished(() => void hook.close());
     const git = (...args: string[]) =>
@@ -180,7 +181,9 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     // A revert: the same tarball as the first.
     commit('fixed', 10);
     await work();
-    expect(notifications).toMatchObject([{ text: expect.stringMatching(/too high[^]*later.*first bad: \w+ guilty/) }]);
+    expect(notifications).toMatchObject([
+      { text: expect.stringMatching(/too high[^]*later.*first bad: \w+ guilty/) },
+    ]);
     expect((await reportOf(db)).failures).toMatchObject([{ closedBy: expect.stringContaining('fixed') }]);
   });
 

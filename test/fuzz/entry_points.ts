@@ -201,7 +201,16 @@ function oddHeader(random: RandomStream): readonly [string, string] {
     'x-bin',
     'Upper',
   ];
-  const values = ['1n', '99999999H', '-1S', 'gzip', 'deflate', 'identity', 'a'.repeat(9000), ...hostileStrings];
+  const values = [
+    '1n',
+    '99999999H',
+    '-1S',
+    'gzip',
+    'deflate',
+    'identity',
+    'a'.repeat(9000),
+    ...hostileStrings,
+  ];
   return [random.pick(names), random.pick(values)];
 }
 
@@ -450,7 +459,9 @@ function peerRequest(random: RandomStream, ids: ClusterIds): Buffer {
   return random.chance(1, 6) ? mutateBytes(sent, random) : sent;
 }
 
-function peerCall(random: RandomStream, from: string,
+function peerCall(
+  random: RandomStream,
+  from: string,
   ids: ClusterIds,
   headers: Readonly<Record<string, string>>,
 ): HttpCall {

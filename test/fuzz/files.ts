@@ -283,7 +283,9 @@ export class ReaderProcess {
     const commands = reader.commands(path, out, this.samples);
     const one = bytes.length % commands.length;
     for (const args of which === 'all' ? commands : commands.slice(one, one + 1)) {
-      const problem = findProblem(await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)));
+      const problem = findProblem(
+        await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)),
+      );
       if (problem !== null)
         return `detcd ${args.join(' ').replaceAll(`${this.samples.folder}/`, '')}: ${problem}`;
     }

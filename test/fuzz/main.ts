@@ -153,9 +153,11 @@ async function report({ what, suspects }: Failure, choice: FuzzOptions): Promise
   const target = await Target.begin(membersFor(names, choice));
   const culprit = await firstToBreak(target, last);
   await target.end();
-  if (culprit !== null) return keep(culprit.entryPoint, seed, culprit.number, culprit.entryPoint, culprit.bytes);
+  if (culprit !== null)
+    return keep(culprit.entryPoint, seed, culprit.number, culprit.entryPoint, culprit.bytes);
   const [first, latest] = [last[0], last.at(-1)];
-  if (first === undefined || latest === undefined) return print(`  no single input of seed ${seed} is a suspect`);
+  if (first === undefined || latest === undefined)
+    return print(`  no single input of seed ${seed} is a suspect`);
   const numbers = `${first.entryPoint} ${first.number} to ${latest.entryPoint} ${latest.number} of seed ${seed}`;
   print(`  not reproduced by replaying the suspect inputs one at a time: ${numbers}`);
 }
@@ -290,7 +292,10 @@ async function main(): Promise<number> {
       );
     if (hasFiles) await readFiles(seed, { from: number, to: number }, Infinity);
   } else await fuzz(names, hasFiles, choice, ms);
-  const missing = inconclusiveRounds === 0 ? '' : `; ${inconclusiveRounds} rounds were inconclusive: the machine is too busy`;
+  const missing =
+    inconclusiveRounds === 0
+      ? ''
+      : `; ${inconclusiveRounds} rounds were inconclusive: the machine is too busy`;
   print(`${reported.size === 0 ? 'nothing found' : `${reported.size} kinds of failures`}${missing}`);
   return reported.size === 0 && inconclusiveRounds === 0 ? 0 : 1;
 }

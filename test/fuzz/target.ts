@@ -326,7 +326,10 @@ async function heapBytes(member: ClusterMember): Promise<number> {
 
 async function canaryKeys(member: ClusterMember): Promise<ReadonlyMap<string, string>> {
   await member.isReady();
-  const response = await member.call('kv/range', { key: btoa(canaryPrefix), range_end: btoa(canaryRangeEnd) });
+  const response = await member.call('kv/range', {
+    key: btoa(canaryPrefix),
+    range_end: btoa(canaryRangeEnd),
+  });
   const pairs = (response['kvs'] ?? []) as readonly { readonly key: string; readonly value?: string }[];
   return new Map(pairs.map(({ key, value = '' }) => [atob(key), atob(value)]));
 }

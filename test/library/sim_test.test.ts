@@ -62,7 +62,9 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 3, finds: ({ fields }) => fields['text'] === 'there was a three' })).toBe(
       '',
     );
-    expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe('none of 2 seeds found scenario/check');
+    expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe(
+      'none of 2 seeds found scenario/check',
+    );
     expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*timeline: /);
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });

@@ -134,7 +134,9 @@ it('every generator that detcd/scenario exports, including methods, detects a mi
   expect(methods.length).toBeGreaterThan(20);
   for (const { recipe, name } of methods) {
     const instance = Reflect.construct(recipe, ['a', 'b']);
-    expect(() => runUserScript({}, () => void instance[name]({}, {})).next()).toThrow(`${name}(...) does nothing`);
+    expect(() => runUserScript({}, () => void instance[name]({}, {})).next()).toThrow(
+      `${name}(...) does nothing`,
+    );
   }
   const forgetting = runUserScript({}, function* () {
     api.publish({} as api.EtcdClient, api.bytes('a'), new Map());
@@ -164,7 +166,10 @@ it.each([
   ['check: () => Promise.resolve()', 'it returned a Promise'],
   ["check: () => [{ id: 'a', violations: ['bad'] }]", 'scenario/check: '],
   ['*workload(client) { yield* client.request(1, {}, { timeout: 5 }); }', 'Did you mean timeoutMs?'],
-  ["machines: { a: callback(({ disk }) => disk.write('a', { a: 1 })) }", 'expected a string or bytes as file contents'],
+  [
+    "machines: { a: callback(({ disk }) => disk.write('a', { a: 1 })) }",
+    'expected a string or bytes as file contents',
+  ],
 ])('a callback protocol fails with %s', (more, message) => {
   const { code, out, err } = ran(lossyStore(more));
   expect([code === 0, out + err]).toEqual([false, expect.stringContaining(message)]);

@@ -43,7 +43,12 @@ describe('the canary', () => {
     expect(failures.length).toBeGreaterThan(0);
     const [first] = failures;
     if (first === undefined) return;
-    const replayed = runScenario({ scenario, seed: first.seed, bugs, faultSchedule: first.faultSchedule }).info;
+    const replayed = runScenario({
+      scenario,
+      seed: first.seed,
+      bugs,
+      faultSchedule: first.faultSchedule,
+    }).info;
     expect(replayed.digest).toBe(first.digest);
     expect(replayed.verdict.passed).toBe(false);
     expect(failures.some(namesClient)).toBe(true);

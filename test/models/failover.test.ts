@@ -2,14 +2,17 @@ import { expect, it } from 'vitest';
 import { failover } from '../../scenarios/models/failover.ts';
 import { isThorough } from '../runs.ts';
 
-it.runIf(isThorough)('under the same faults, Redis loses acknowledged writes and the other systems do not', () => {
-  const lost = [...failover.rows(['1'])].map(([name, , count]) => [name, Number(count) > 0]);
-  expect(lost).toEqual([
-    ['etcd', false],
-    ['multi-raft, one range', false],
-    ['ZooKeeper', false],
-    ['ZooKeeper, sync + read', false],
-    ['Redis with Sentinel', true],
-    ['Redis, min-replicas 1', true],
-  ]);
-});
+it.runIf(isThorough)(
+  'under the same faults, Redis loses acknowledged writes and the other systems do not',
+  () => {
+    const lost = [...failover.rows(['1'])].map(([name, , count]) => [name, Number(count) > 0]);
+    expect(lost).toEqual([
+      ['etcd', false],
+      ['multi-raft, one range', false],
+      ['ZooKeeper', false],
+      ['ZooKeeper, sync + read', false],
+      ['Redis with Sentinel', true],
+      ['Redis, min-replicas 1', true],
+    ]);
+  },
+);

@@ -41,9 +41,12 @@ it('a transaction’s first record is final, even across a split', () => {
   expect(applyCommand(range, { op: 'get', key: 'k', startTs: 10 })).toEqual({});
 });
 
-it.runIf(isThorough)('twelve stores write faster with many groups than with one, and slower with transactions', () => {
-  const [, one = 0, many = 0, inTransactions = 0] = [...capacity.rows(['1'], 12)].flat().map(Number);
-  expect(many).toBeGreaterThan(2 * one);
-  expect(inTransactions).toBeGreaterThan(0);
-  expect(inTransactions).toBeLessThan(many / 2);
-});
+it.runIf(isThorough)(
+  'twelve stores write faster with many groups than with one, and slower with transactions',
+  () => {
+    const [, one = 0, many = 0, inTransactions = 0] = [...capacity.rows(['1'], 12)].flat().map(Number);
+    expect(many).toBeGreaterThan(2 * one);
+    expect(inTransactions).toBeGreaterThan(0);
+    expect(inTransactions).toBeLessThan(many / 2);
+  },
+);

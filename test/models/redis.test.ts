@@ -44,7 +44,12 @@ function sent({ info, trace }: RunFile, type: string): number {
 describe('Redis with Sentinel', () => {
   it('loses acknowledged writes in a failover, and majority-side replicas need no full resync', () => {
     const file = runScenario(
-      withStoredFaults({ scenario: scenarioNamed('redis-failover'), seed: '1', clients: 2, durationMs: 12_000 }),
+      withStoredFaults({
+        scenario: scenarioNamed('redis-failover'),
+        seed: '1',
+        clients: 2,
+        durationMs: 12_000,
+      }),
     );
     const [check] = file.info.verdict.checks;
     expect(check?.status).toBe('not guaranteed');

@@ -66,7 +66,10 @@ class Runner {
   }
 
   /** Runs in order until a run fails or `shouldContinue` returns false. */
-  async runAll(runs: readonly Run[], shouldContinue?: (soFar: readonly MutantRunResult[]) => boolean): Promise<MutantRunResult[]> {
+  async runAll(
+    runs: readonly Run[],
+    shouldContinue?: (soFar: readonly MutantRunResult[]) => boolean,
+  ): Promise<MutantRunResult[]> {
     const all: MutantRunResult[] = [];
     for (const run of runs) {
       all.push(await this.run(run));
@@ -79,7 +82,8 @@ class Runner {
 
 /** Lists runs in swarm order: every scenario with one seed before the next seed. */
 function firstRuns(count: number, prefix?: string): Run[] {
-  const scenarios = prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
+  const scenarios =
+    prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
   return Array.from({ length: count }, (_, at) => ({
     scenario: scenarios[at % scenarios.length]?.name ?? '',
     seed: String(1 + Math.floor(at / scenarios.length)),
@@ -151,7 +155,9 @@ async function trySample(
   }));
   const failing = survey.find(({ check }) => check !== null);
   if (failing !== undefined)
-    throw new UsageError(`${failing.run.scenario} ${failing.run.seed} fails without any mutant: ${failing.check}`);
+    throw new UsageError(
+      `${failing.run.scenario} ${failing.run.seed} fails without any mutant: ${failing.check}`,
+    );
   await inParallel(drawn, campaign.jobs, async (mutant, id) => {
     const sure = survey.filter(({ surely }) => surely.includes(id));
     // Sample evenly, from the runs that hit the mutant most to those that hit it least.
@@ -189,7 +195,9 @@ async function pack(drawn: Awaited<ReturnType<typeof draw>>, folder: string): Pr
 }
 
 function printScore(): void {
-  const columns = outcomes.filter((each) => each === 'found' || results.some(({ outcome }) => outcome === each));
+  const columns = outcomes.filter(
+    (each) => each === 'found' || results.some(({ outcome }) => outcome === each),
+  );
   const line = (name: string, cells: readonly (string | number)[]): void =>
     print(name.padEnd(22) + cells.map((cell) => String(cell).padStart(15)).join(''));
   print('');
@@ -210,7 +218,9 @@ async function main(folder: string): Promise<void> {
       (item) => filters.length === 0 || filters.some((filter) => nameOf(item).includes(filter)),
     );
     if (some.length > 0) return some;
-    throw new UsageError(`expected a part of a path, such as raft or storage/wal, got "${filters.join(' ')}"`);
+    throw new UsageError(
+      `expected a part of a path, such as raft or storage/wal, got "${filters.join(' ')}"`,
+    );
   };
   const sample = () => draw(chosen(mutatedDirectories, String), flags.sample, flags.seed);
   const out = flags.pack;

@@ -15,7 +15,9 @@ it('only side-effect-free code is evaluated in both versions', () => {
   ].map(([original = '', mutated = '']) => ({
     name: '',
     file: 'f',
-    offset: source.indexOf(original), original, mutated,
+    offset: source.indexOf(original),
+    original,
+    mutated,
   }));
   expect(withSwitches('f', source, drawn)).toBe(
     'if (mutation.choose(0, (a <= b), () => (a < b))) (mutation.isOn(1) ? (i--) : (i++)); else (mutation.isOn(2) ? (true) : (mutation.compare(2, (f(x) && g), true)));',

@@ -80,7 +80,11 @@ async function mutantsIn(file: string): Promise<SampledMutant[]> {
 }
 
 /** Samples `count` non-overlapping mutants from these folders. */
-export async function draw(folders: readonly string[], count: number, seed: string): Promise<SampledMutant[]> {
+export async function draw(
+  folders: readonly string[],
+  count: number,
+  seed: string,
+): Promise<SampledMutant[]> {
   const files = folders.flatMap((folder) =>
     readdirSync(join(root, folder))
       .filter((name) => name.endsWith('.ts'))
@@ -91,7 +95,9 @@ export async function draw(folders: readonly string[], count: number, seed: stri
   const drawn: SampledMutant[] = [];
   for (const next of new RandomStream(`mutants/${seed}`).shuffle(all)) {
     const overlaps = ({ file, offset, original }: SampledMutant): boolean =>
-      file === next.file && offset < next.offset + next.original.length && next.offset < offset + original.length;
+      file === next.file &&
+      offset < next.offset + next.original.length &&
+      next.offset < offset + original.length;
     if (drawn.length < count && !drawn.some(overlaps)) drawn.push(next);
   }
   return drawn;
@@ -115,7 +121,9 @@ function switched(id: number, { original, mutated }: Mutant): string {
   if (original.startsWith('{')) return `{ if (!mutation.isOn(${id})) ${original} }`;
   const mayHaveEffects = /[\w.)\]>]\(|\+\+|--|[^=!<>]=[^=>]|[<>]{2}=|\byield\b/.test(original);
   if (!mayHaveEffects) return `mutation.choose(${id}, (${original}), () => (${mutated}))`;
-  const watched = /^(true|false)$/.test(mutated) ? `mutation.compare(${id}, (${original}), ${mutated})` : original;
+  const watched = /^(true|false)$/.test(mutated)
+    ? `mutation.compare(${id}, (${original}), ${mutated})`
+    : original;
   return `(mutation.isOn(${id}) ? (${mutated}) : (${watched}))`;
 }
 

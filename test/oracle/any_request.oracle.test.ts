@@ -54,7 +54,11 @@ interface GeneratedRequest {
   readonly read: ClientRequest | null;
 }
 
-const encoded = (read: ClientRequest): GeneratedRequest => ({ kind: read.kind, bytes: encodeRequest(read), read });
+const encoded = (read: ClientRequest): GeneratedRequest => ({
+  kind: read.kind,
+  bytes: encodeRequest(read),
+  read,
+});
 
 /** A JSON replacer for 64-bit ids. */
 const plain = (_name: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
@@ -258,7 +262,9 @@ class AgreementChecker {
     }
     const own = this.members.map(({ program }, i) => {
       const others = states.filter((_one, other) => other !== i);
-      const lines = (states[i] ?? '').split('\n').filter((line) => !others.every((one) => one.includes(line)));
+      const lines = (states[i] ?? '')
+        .split('\n')
+        .filter((line) => !others.every((one) => one.includes(line)));
       return `${program}: ${lines.join('\n   ')}`;
     });
     throw new Error(`they differ:\n${own.join('\n')}\n${await this.firstDifference()}`);
@@ -304,14 +310,20 @@ class AgreementChecker {
 const batchSize = 50;
 const batches = 8;
 
-async function sendAll(members: readonly ClusterMember[], checker: AgreementChecker, random: RandomStream): Promise<void> {
+async function sendAll(
+  members: readonly ClusterMember[],
+  checker: AgreementChecker,
+  random: RandomStream,
+): Promise<void> {
   const ids = await Promise.all(members.map(async (member) => BigInt(`0x${(await member.status()).id}`)));
   const options = { revision: 1, members: ids };
   const sent: string[] = [];
   try {
     for (const generated of requests(random, options)) {
       const drawn = random.below(members.length);
-      const member = crashesEtcd34(generated.read) ? members.findIndex(({ program }) => program === 'detcd') : drawn;
+      const member = crashesEtcd34(generated.read)
+        ? members.findIndex(({ program }) => program === 'detcd')
+        : drawn;
       const description = JSON.stringify(generated.read, plain).slice(0, 1500);
       sent.push(`${members[member]?.program} ${member}: ${description}`);
       const response = await checker.send(member, generated);
@@ -333,15 +345,19 @@ const clusters: readonly (readonly Program[])[] = [
 ];
 
 describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
-  it.each(clusters)('%s, %s, %s: all members reach the same state', { timeout: 3_600_000 }, async (...programs) => {
-    for (let seed = 1; seed <= runs(1, 5); seed++) {
-      await withCluster(programs, {}, async ({ members }) => {
-        const checker = new AgreementChecker(members);
-        await sendAll(members, checker, new RandomStream(`${testSeed}/${seed}/mixed cluster`));
-        checker.close();
-      });
-    }
-  });
+  it.each(clusters)(
+    '%s, %s, %s: all members reach the same state',
+    { timeout: 3_600_000 },
+    async (...programs) => {
+      for (let seed = 1; seed <= runs(1, 5); seed++) {
+        await withCluster(programs, {}, async ({ members }) => {
+          const checker = new AgreementChecker(members);
+          await sendAll(members, checker, new RandomStream(`${testSeed}/${seed}/mixed cluster`));
+          checker.close();
+        });
+      }
+    },
+  );
 
   it('a member can be added at an unreachable address', { timeout: 240_000 }, async () => {
     await withCluster(['etcd', 'etcd', 'detcd'], {}, async ({ members }) => {
@@ -382,7 +398,11 @@ describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
       for (const name of names) {
         for (const member of [0, 1, 2]) {
           const responses = ['pw', '', 'wrong'].map((password) => signIn(member, name, password));
-          expect(await Promise.all(responses)).toEqual([expect.stringMatching(/^\w+\.\d+$/), refused, refused]);
+          expect(await Promise.all(responses)).toEqual([
+            expect.stringMatching(/^\w+\.\d+$/),
+            refused,
+            refused,
+          ]);
         }
       }
       // etcd does not check permissions in a nested txn. If an etcd member accepts one, all members must

@@ -301,7 +301,9 @@ for (const group of inTurn)
   it.concurrent(group.join(', '), { timeout: 600_000 }, async () => {
     for (const path of group) await runDocument(path);
   });
-it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) => runDocument(path));
+it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) =>
+  runDocument(path),
+);
 
 const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the scripts run');
 

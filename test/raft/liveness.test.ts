@@ -65,10 +65,13 @@ describe('liveness', () => {
   });
 
   it('a member that rejoins after a partition never deposes a healthy leader', () => {
-    const partitionArbitrary = fc.array(fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }), {
-      minLength: 1,
-      maxLength: 5,
-    });
+    const partitionArbitrary = fc.array(
+      fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }),
+      {
+        minLength: 1,
+        maxLength: 5,
+      },
+    );
     fc.assert(
       fc.property(fc.nat(), partitionArbitrary, (seed, partitions) => {
         const world = new World(options({}), seed);

@@ -164,7 +164,8 @@ export class RaftSafetyChecker {
     else this.simpleChanges++;
     if (before.votersOutgoing.length > 0) {
       // Leaving a joint configuration must keep the incoming voters.
-      if (before.voters.join() !== after.voters.join()) this.fail('membership', 'voters changed when leaving a joint configuration');
+      if (before.voters.join() !== after.voters.join())
+        this.fail('membership', 'voters changed when leaving a joint configuration');
       return;
     }
     if (after.votersOutgoing.length > 0) {

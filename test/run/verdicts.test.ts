@@ -44,9 +44,9 @@ describe('does not pass', () => {
   });
 
   it('a run that ends before its nemesis starts', () => {
-    expect(inconclusive(run({ machines: { etcd: etcd(), echo }, durationMs: 500, nemesis: bounce }))).toEqual([
-      'scenario/fault-phase',
-    ]);
+    expect(inconclusive(run({ machines: { etcd: etcd(), echo }, durationMs: 500, nemesis: bounce }))).toEqual(
+      ['scenario/fault-phase'],
+    );
   });
 
   it('a misspelt hook or handler', () => {

@@ -115,7 +115,9 @@ describe('the quota', () => {
     cluster.restart(leader);
     const proposals: Message[] = [];
     const present = cluster.elect();
-    const contacted = cluster.members.find(({ number }) => number !== present.number && number !== leader.number);
+    const contacted = cluster.members.find(
+      ({ number }) => number !== present.number && number !== leader.number,
+    );
     if (contacted === undefined) throw new Error('expected three members');
     cluster.filter = (message) => message.type !== MessageType.prop || proposals.push(message) === 0;
     const id = contacted.request(put('late', 'x'.repeat(1000)));

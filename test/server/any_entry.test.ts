@@ -165,11 +165,17 @@ it('rejects messages with undecodable entries or snapshots before they reach Raf
   ];
   for (const entry of entries) {
     expect(member.invalidMessageReason(makeProp(to, from, [entry]))).toContain('cannot be decoded');
-    expect(member.invalidMessageReason(makeApp(to, from, term, term, 98, [entry], 0))).toContain('cannot be decoded');
+    expect(member.invalidMessageReason(makeApp(to, from, term, term, 98, [entry], 0))).toContain(
+      'cannot be decoded',
+    );
   }
-  expect(member.invalidMessageReason(makeSnap(to, from, term, snapshot(toBytes(junk))))).toContain('cannot be decoded');
+  expect(member.invalidMessageReason(makeSnap(to, from, term, snapshot(toBytes(junk))))).toContain(
+    'cannot be decoded',
+  );
   expect(member.invalidMessageReason(makeSnap(to, from, term, snapshot(saved)))).toBeNull();
   // The member's own proposal, forwarded back by a deposed leader.
   expect(member.invalidMessageReason(makeProp(to, to, [makeEntry(0, 0)]))).toBeNull();
-  expect(member.invalidMessageReason(makeApp(to, to, term, term, 98, [], 0))).toBe('its sender is missing or is this member');
+  expect(member.invalidMessageReason(makeApp(to, to, term, term, 98, [], 0))).toBe(
+    'its sender is missing or is this member',
+  );
 });

@@ -235,9 +235,9 @@ describe('a restarted member', () => {
     const hashes = cluster.members.map((member) =>
       cluster.call(member, { kind: 'hash', hash: {} }, signIn(cluster, leader, 'root')),
     );
-    expect(new Set(hashes.map((response) => (response.kind === 'hash' ? response.hash.hash : response))).size).toBe(
-      1,
-    );
+    expect(
+      new Set(hashes.map((response) => (response.kind === 'hash' ? response.hash.hash : response))).size,
+    ).toBe(1);
   });
 
   it('still revokes expired leases while auth is enabled', () => {

@@ -44,7 +44,8 @@ describe('the cluster version', () => {
     ['3.3.27', 'at the minimum version'],
   ])('with peers on etcd %s, the cluster is %s', (server, kind) => {
     const cluster = new LocalCluster();
-    cluster.rewritePeerResponse = (response) => (response.kind === 'version' ? { ...response, server } : response);
+    cluster.rewritePeerResponse = (response) =>
+      response.kind === 'version' ? { ...response, server } : response;
     const leader = cluster.elect();
     expect(cluster.call(leader, put('x')).kind).toBe('put');
     cluster.rewritePeerResponse = (response) => response;

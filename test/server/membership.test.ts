@@ -20,7 +20,8 @@ function memberIds(response: ClientResponse): readonly number[] {
 }
 
 const list = { kind: 'member_list', member_list: {} } as const;
-const errorOrKind = (response: ClientResponse): string => (response.kind === 'error' ? response.message : response.kind);
+const errorOrKind = (response: ClientResponse): string =>
+  response.kind === 'error' ? response.message : response.kind;
 
 describe('adding members', () => {
   it('a new member catches up, publishes its name and becomes a voter', () => {

@@ -86,9 +86,11 @@ describe('admission', () => {
 });
 
 function readIndexContexts(cluster: LocalCluster, from: number): string[] {
-  const readRequests = cluster.sent.filter((message): message is Extract<Message, { type: 'MsgReadIndex' }> => {
-    return message.type === MessageType.readIndex && message.from === from;
-  });
+  const readRequests = cluster.sent.filter(
+    (message): message is Extract<Message, { type: 'MsgReadIndex' }> => {
+      return message.type === MessageType.readIndex && message.from === from;
+    },
+  );
   return readRequests.map((message) => JSON.stringify(message));
 }
 

@@ -37,7 +37,10 @@ const alarm = (action: 'GET' | 'ACTIVATE' | 'DEACTIVATE'): ClientRequest => ({
   kind: 'alarm',
   alarm: { action, memberID: 9n, alarm: 'NONE' },
 });
-const userGet = (username: string): ClientRequest => ({ kind: 'user_get', user_get: { name: text(username) } });
+const userGet = (username: string): ClientRequest => ({
+  kind: 'user_get',
+  user_get: { name: text(username) },
+});
 const roleGet = (role: string): ClientRequest => ({ kind: 'role_get', role_get: { role: text(role) } });
 
 /** Lease 1 holds k, 2 another key, 3 none. */

@@ -60,7 +60,11 @@ describe('a watch at a member', () => {
     ]);
     const root = token('root');
     const name = text('alice');
-    cluster.call(leader, { kind: 'user_revoke_role', user_revoke_role: { name, role: text('reader') } }, root);
+    cluster.call(
+      leader,
+      { kind: 'user_revoke_role', user_revoke_role: { name, role: text('reader') } },
+      root,
+    );
     cluster.call(leader, put('mine'), root);
     expect(revisions(stream)).toEqual([2]);
   });

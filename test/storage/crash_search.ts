@@ -1,6 +1,14 @@
 import type { CrashMode } from '../../sim/world/disk/faults.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { type PreCrashState, checkStart, CrashTestMember, type CrashPoint, powerLoss, referenceOf, restarted } from './crash_test_member.ts';
+import {
+  type PreCrashState,
+  checkStart,
+  CrashTestMember,
+  type CrashPoint,
+  powerLoss,
+  referenceOf,
+  restarted,
+} from './crash_test_member.ts';
 import { anyStep } from './random_steps.ts';
 import type { Reference } from './reference.ts';
 

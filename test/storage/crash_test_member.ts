@@ -123,7 +123,8 @@ export class CrashTestMember {
     this.facts = facts;
     const { snapshotIndex, entries } = facts;
     const last = snapshotIndex + entries.length;
-    if (last > this.log.length) throw new Error(`recovered ${last - this.log.length} entries that were never written`);
+    if (last > this.log.length)
+      throw new Error(`recovered ${last - this.log.length} entries that were never written`);
     for (const entry of entries) checkSame(entry, this.log[entry.index - 1]);
     this.log.length = last;
   }

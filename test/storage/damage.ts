@@ -58,7 +58,11 @@ export function startDamaged(
   const crashPoint = { disk: saved.disk, acked: 0, saved: 0, number: 0 };
   const disk = powerLoss(crashPoint, 'drop', new RandomStream('damage'));
   damage(disk);
-  const again = new CrashTestMember({ from: disk, log: saved.node.log, config: { walSegmentBytes: 64_000_000 } });
+  const again = new CrashTestMember({
+    from: disk,
+    log: saved.node.log,
+    config: { walSegmentBytes: 64_000_000 },
+  });
   const { single } = again;
   if (!single.member.failed) single.lead();
   const [reason] = single.failures;
@@ -77,7 +81,12 @@ export function startDamaged(
 }
 
 /** Flips these bits of a file, one at a time. */
-export function flipBits(saved: SavedDirectory, path: string, bits: Iterable<number>, seen: DamageCounts): string[] {
+export function flipBits(
+  saved: SavedDirectory,
+  path: string,
+  bits: Iterable<number>,
+  seen: DamageCounts,
+): string[] {
   const wrong: string[] = [];
   for (const bit of bits) {
     try {
@@ -90,7 +99,12 @@ export function flipBits(saved: SavedDirectory, path: string, bits: Iterable<num
 }
 
 /** Truncates a file to each of these sizes. */
-export function cutFile(saved: SavedDirectory, path: string, sizes: Iterable<number>, seen: DamageCounts): string[] {
+export function cutFile(
+  saved: SavedDirectory,
+  path: string,
+  sizes: Iterable<number>,
+  seen: DamageCounts,
+): string[] {
   const wrong: string[] = [];
   for (const size of sizes) {
     try {

@@ -9,15 +9,12 @@ const kinds = [
   { kind: 'read', what: 'a read' },
 ] as const;
 
-it.each(kinds)(
-  '$what fails: the member reports the file, stops, and loses nothing',
-  ({ kind }) => {
-    const seen = nothingFailed();
-    const operations = operationsOf(kind);
-    const step = isThorough || kind === 'read' ? 1 : 4;
-    for (let number = 1; number <= operations; number += step) failOnce({ kind, number }, seen);
-    expect(seen.stopped).toBeGreaterThan((operations / step) * 0.8);
-    expect(seen.restartedAtOnce).toBeGreaterThan(0);
-    expect(seen.refusedAtOnce).toBe(0);
-  },
-);
+it.each(kinds)('$what fails: the member reports the file, stops, and loses nothing', ({ kind }) => {
+  const seen = nothingFailed();
+  const operations = operationsOf(kind);
+  const step = isThorough || kind === 'read' ? 1 : 4;
+  for (let number = 1; number <= operations; number += step) failOnce({ kind, number }, seen);
+  expect(seen.stopped).toBeGreaterThan((operations / step) * 0.8);
+  expect(seen.restartedAtOnce).toBeGreaterThan(0);
+  expect(seen.refusedAtOnce).toBe(0);
+});

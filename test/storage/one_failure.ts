@@ -78,12 +78,14 @@ export function failOnce(failure: Failure, seen: FailureCounts): void {
     }
     seen.stopped++;
     const [reason = ''] = single.failures;
-    if (disk.failedPath === null || !reason.includes(disk.failedPath)) throw new Error(`the error does not name the file: ${reason}`);
+    if (disk.failedPath === null || !reason.includes(disk.failedPath))
+      throw new Error(`the error does not name the file: ${reason}`);
     disk.failure = null;
     const reference = referenceOf(node);
     const crashPoint: CrashPoint = { disk, acked, saved: 0, number: 0 };
     const random = new RandomStream(where);
-    for (const mode of modes) restarted(powerLoss(crashPoint, mode, random), { log: node.log, acked, reference });
+    for (const mode of modes)
+      restarted(powerLoss(crashPoint, mode, random), { log: node.log, acked, reference });
     // Skip directories: on a journaling file system, retrying a failed directory sync does not succeed.
     const ofNames = failure.kind === 'sync' && disk.directoryFailed;
     if (!ofNames) startAtOnce(node, acked, seen);

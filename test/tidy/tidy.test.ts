@@ -44,7 +44,9 @@ function hasPrefix(path: string, prefixes: readonly string[]): boolean {
 }
 
 function coreLayerOf(path: string): number {
-  return coreLayers.findIndex((layer) => layer.some((prefix) => path === prefix || path.startsWith(`${prefix}/`)));
+  return coreLayers.findIndex((layer) =>
+    layer.some((prefix) => path === prefix || path.startsWith(`${prefix}/`)),
+  );
 }
 
 function lines(found: readonly string[]): string {

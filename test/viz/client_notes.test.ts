@@ -18,11 +18,9 @@ it("a client's note is on the client's lane, not on the fault lane", () => {
   expect(client).toBeGreaterThan(0);
   expect(flagsOf(builder.trace, { lanes: etcdLanes() }).map(({ event }) => event)).toEqual([nemesisNote]);
   expect([...model.notes].map(([lane, { refs }]) => [lane, [...refs]])).toEqual([[client, [cleared]]]);
-  expect([nemesisNote, cleared, unknownClient].map((event) => noteLane(builder.trace, lanes, event))).toEqual([
-    -1,
-    client,
-    -1,
-  ]);
+  expect([nemesisNote, cleared, unknownClient].map((event) => noteLane(builder.trace, lanes, event))).toEqual(
+    [-1, client, -1],
+  );
 });
 
 it("a client's note is described with its informative fields", () => {

@@ -77,7 +77,9 @@ describe('flags', () => {
   it('tolerate a fault event with invalid JSON', () => {
     const builder = new TraceBuilder();
     builder.at(1, 0, 'fault', { text: '{"half' });
-    expect(flagsOf(builder.trace, { lanes: etcdLanes() }).map(({ label: words }) => words)).toEqual(['{"half']);
+    expect(flagsOf(builder.trace, { lanes: etcdLanes() }).map(({ label: words }) => words)).toEqual([
+      '{"half',
+    ]);
   });
 });
 

@@ -40,7 +40,9 @@ describe('reading a trace by columns', () => {
     builder.at(1, 0, 'note', { text: 'Zo\u00eb \u2192 \ud83d\ude80' });
     builder.at(2, 1, 'write', { file: 'wal', offset: 2 ** 45, bytes: -3 });
     const info = { ...headOf(), digest: builder.trace.digestText };
-    expect(read(encodeRunFile({ info, trace: builder.trace }))).toEqual(inOrder(columnsOfTrace(builder.trace)));
+    expect(read(encodeRunFile({ info, trace: builder.trace }))).toEqual(
+      inOrder(columnsOfTrace(builder.trace)),
+    );
     const { trace } = modelOf({ info, trace: builder.trace });
     expect([trace.text(0, 0), trace.arg(1, 1), trace.arg(1, 2), trace.textOf(99)]).toEqual([
       'Zo\u00eb \u2192 \ud83d\ude80',

@@ -132,9 +132,7 @@ describe('a link to a run', () => {
   });
 
   it('reports a corrupt or invalid fault schedule', async () => {
-    await expect(unpack('eNoz')).rejects.toThrow(
-      'iv: expected a fault schedule, found truncated',
-    );
+    await expect(unpack('eNoz')).rejects.toThrow('iv: expected a fault schedule, found truncated');
     await expect(unpack('%%%')).rejects.toThrow('iv: expected a fault schedule');
     const packed = await pack({ faultSchedule: [{ atNs: 5, kind: 'pause', member: 9 }] });
     const { faultSchedule } = await unpack(packed);

@@ -69,7 +69,9 @@ describe('a run that is saved as a test', () => {
       return saved.kind === 'none' ? saved.why : '';
     };
     expect(why(info)).toBe('');
-    expect(why({ ...info, scenario: 'recipe-lock' })).toMatch(/the workload of recipe-lock cannot be exported/);
+    expect(why({ ...info, scenario: 'recipe-lock' })).toMatch(
+      /the workload of recipe-lock cannot be exported/,
+    );
     const rot = { atNs: 1, kind: 'diskRot', member: 1, file: 'a', bits: [1] } as const;
     expect(why({ ...info, faultSchedule: [rot] })).toMatch(/the fault diskRot has no nemesis method/);
     expect(why({ ...info, options: { ...info.options, load: [{ client: 1, operations: [] }] } })).toMatch(

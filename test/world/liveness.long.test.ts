@@ -141,7 +141,9 @@ describe('explainNoProgress', () => {
         `^n${candidate} is a candidate in term \\d+, needs the votes of 2 of 3 and has n${candidate}: `,
       ),
     );
-    expect(explanationOf(stable, candidate, 0)).toContain(`the link from n${voter} to n${candidate} is partitioned`);
+    expect(explanationOf(stable, candidate, 0)).toContain(
+      `the link from n${voter} to n${candidate} is partitioned`,
+    );
   });
 
   it('explains a follower whose leader is paused, and a partitioned client', () => {
@@ -223,7 +225,9 @@ describe('the recovery phase', () => {
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
     expect(notes.join('\n')).toMatch(/n\d responds: ok/);
     // No client can write after healing. The quorum probe before that succeeded, or it would be reported.
-    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain('the other members partitioned');
+    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain(
+      'the other members partitioned',
+    );
   });
 
   it('skips the quorum probe if the cluster is healthy or its membership changed', () => {
@@ -246,7 +250,9 @@ describe('the recovery phase', () => {
     const { verdict } = runScenario({ scenario: locked, seed: '1' }).info;
     const [violation] = verdict.violations;
     expect(violation?.id).toBe('etcd/progress');
-    expect(violation?.message).toMatch(/^no client could write within 20 s after healing; n\d is the leader$/);
+    expect(violation?.message).toMatch(
+      /^no client could write within 20 s after healing; n\d is the leader$/,
+    );
     expect(violation?.details.map(({ message }) => message)).toHaveLength(3);
     expect(violation?.details.map(({ message }) => message).join('\n')).toMatch(
       /n\d leads term \d+, all \d+ entries are committed/,

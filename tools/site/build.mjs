@@ -33,7 +33,10 @@ function copyDocuments() {
   write('index.md', read(pages, 'index.md').replace('](examples)', '](examples/index.md)'));
   write(
     'docs/tutorials/test-your-service.md',
-    read(pages, 'docs/tutorials/test-your-service.md').replace('](../../examples)', '](../../examples/index.md)'),
+    read(pages, 'docs/tutorials/test-your-service.md').replace(
+      '](../../examples)',
+      '](../../examples/index.md)',
+    ),
   );
 }
 

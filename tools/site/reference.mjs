@@ -15,7 +15,10 @@ export async function writeReference(pages, entries) {
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   const entryPoints = Object.entries(entries).map(([name, types]) => {
     const file = join(folder, `${name}.d.ts`);
-    const specifier = (path) => relative(folder, path).replaceAll('\\', '/').replace(/(\.d)?\.ts$/, '.js');
+    const specifier = (path) =>
+      relative(folder, path)
+        .replaceAll('\\', '/')
+        .replace(/(\.d)?\.ts$/, '.js');
     const lines = [
       `/** @module ${name} */`,
       `export * from '${specifier(types)}';`,
@@ -44,7 +47,16 @@ export async function writeReference(pages, entries) {
     groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
     validation: { notExported: true, notDocumented: true, invalidLink: true },
     // `checkProperties` covers properties.
-    requiredToBeDocumented: ['Function', 'Variable', 'Class', 'Interface', 'TypeAlias', 'Enum', 'Method', 'Accessor'],
+    requiredToBeDocumented: [
+      'Function',
+      'Variable',
+      'Class',
+      'Interface',
+      'TypeAlias',
+      'Enum',
+      'Method',
+      'Accessor',
+    ],
     logLevel: 'Warn',
   });
   typedoc.converter.on(Converter.EVENT_END, ({ project }) => omitImplementationDetails(project));

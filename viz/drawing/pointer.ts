@@ -1,7 +1,12 @@
 /** Pointer input on the timeline: zoom, pan, hit testing, tooltips and selection. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
-import { describeTraceEvent, laneName, describeOperationById, describeSpan } from '../model/describe_event.ts';
+import {
+  describeTraceEvent,
+  laneName,
+  describeOperationById,
+  describeSpan,
+} from '../model/describe_event.ts';
 import type { Flag } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
@@ -35,7 +40,12 @@ export function attachPointer(timeline: Timeline, session: Session, tooltip: Too
     overlay.style.cursor = picked === null ? '' : 'pointer';
     if (picked === null) tooltip.hide();
     else
-      tooltip.show(describeHit(session, picked), formatHitTime(session, picked), event.clientX, event.clientY);
+      tooltip.show(
+        describeHit(session, picked),
+        formatHitTime(session, picked),
+        event.clientX,
+        event.clientY,
+      );
   });
   overlay.addEventListener('pointerleave', () => {
     session.pointAt(-1);

@@ -297,7 +297,8 @@ export class Ring {
     fill = this.palette.ink,
     weight = 500,
   ): void {
-    this.texts.push({ content: caption,
+    this.texts.push({
+      content: caption,
       x,
       y,
       dy: '0.35em',
@@ -326,7 +327,13 @@ export class Ring {
         ];
         const delayNs = this.delayOf(one.id, two.id);
         if (delayNs > 0)
-          this.write(formatShortDuration(delayNs), (from.x + to.x) / 2, (from.y + to.y) / 2 + 22, 18, palette.muted);
+          this.write(
+            formatShortDuration(delayNs),
+            (from.x + to.x) / 2,
+            (from.y + to.y) / 2 + 22,
+            18,
+            palette.muted,
+          );
         return {
           'data-link': `${one.id} ${two.id}`,
           'stroke-width': delayNs > 0 ? 10 : 3,
@@ -580,7 +587,9 @@ export class Ring {
     if (plan.legend === null) return void this.root.selectAll('g.ring-legend *').remove();
     const { x, y } = plan.legend;
     const quiet = { dy: '0.35em', fill: palette.muted, 'font-size': 17, 'font-weight': 500 };
-    const texts: Attributes[] = [{ content: t`number and colour: the term`, x: x + 194, y: y - 48, ...quiet }];
+    const texts: Attributes[] = [
+      { content: t`number and colour: the term`, x: x + 194, y: y - 48, ...quiet },
+    ];
     const mark = (caption: string, at: number, looks: Attributes): Attributes => {
       const [cx, cy] = [x + 150 * (at % 3), y + 32 * Math.floor(at / 3)];
       texts.push({ content: caption, x: cx + 20, y: cy, 'text-anchor': 'start', ...quiet });

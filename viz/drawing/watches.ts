@@ -49,7 +49,11 @@ function drawTrack(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
   context.stroke();
 }
 
-const flawLabels = { gap: translatable('gap'), duplicate: translatable('duplicate'), backward: translatable('out of order') } as const;
+const flawLabels = {
+  gap: translatable('gap'),
+  duplicate: translatable('duplicate'),
+  backward: translatable('out of order'),
+} as const;
 
 function drawFlaws(frame: Frame, row: Row, { points }: WatchTrack, topRevision: number): void {
   const { context, palette } = frame;

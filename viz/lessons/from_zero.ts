@@ -61,7 +61,9 @@ function requestTarget(run: RunModel, invoke: number): number {
 
 /** Returns the minority side of the run's partition. */
 function cutOff(run: RunModel): readonly number[] {
-  return (JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] }).from;
+  return (
+    JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] }
+  ).from;
 }
 
 const away = (run: RunModel): number => cutOff(run)[0] ?? 0;
@@ -252,7 +254,8 @@ const leader: Lesson = {
       answer: ({ run, shown }) =>
         t`No heartbeat comes, so a timer ends. ${laneNameAt(run, shown)} wins a new election.`,
       assert: {
-        claim: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
+        claim:
+          'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at - 2) === laneOf(run, at) &&
           count(
@@ -319,9 +322,11 @@ const term: Lesson = {
         right: 0,
       },
       reveal: becomes('follower'),
-      answer: ({ run, shown }) => t`${laneNameAt(run, shown)} sees term 3 in a message, and becomes a follower.`,
+      answer: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} sees term 3 in a message, and becomes a follower.`,
       assert: {
-        claim: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
+        claim:
+          'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
         holds: ({ run, at, shown }) =>
           run.members.filter(({ id }) => stateOf(run, id, at).role?.role === Role.leader).length === 2 &&
           laneOf(run, shown) === away(run) &&

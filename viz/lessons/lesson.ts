@@ -109,10 +109,10 @@ export function resolveScenes(lesson: Lesson, runs: readonly RunModel[]): readon
     const run = runs[number];
     if (run === undefined) throw new LessonError(`lesson ${lesson.id}: there is no run ${number}`);
     const at = when(run, seen.get(number) ?? -1);
-    if (at < 0) throw new LessonError(`lesson ${lesson.id}, "${title}": the awaited event never occurs: ${waits}`);
+    if (at < 0)
+      throw new LessonError(`lesson ${lesson.id}, "${title}": the awaited event never occurs: ${waits}`);
     const shown = reveal(run, at);
-    if (shown < 0)
-      throw new LessonError(`lesson ${lesson.id}, "${title}": the event to reveal never occurs`);
+    if (shown < 0) throw new LessonError(`lesson ${lesson.id}, "${title}": the event to reveal never occurs`);
     seen.set(number, shown);
     return { run, at, shown, runs };
   });

@@ -166,7 +166,8 @@ export const replication: Lesson = {
       answer: ({ run, at, shown }) =>
         t`${laneNameAt(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the partition healed it has what it missed.`,
       assert: {
-        claim: 'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
+        claim:
+          'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
         holds: ({ run, shown }) => {
           const last = arg(run, shown, 'append', 'firstIndex') + arg(run, shown, 'append', 'count') - 1;
           const leader = leaderAt(run, shown);

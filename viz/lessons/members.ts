@@ -24,7 +24,9 @@ import {
 // --- snapshot install
 
 function away(run: RunModel): number {
-  const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] };
+  const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as {
+    readonly from: readonly number[];
+  };
   return action.from[0] ?? 0;
 }
 
@@ -239,7 +241,8 @@ export const membershipChange: Lesson = {
       answer: ({ run, at, shown }) =>
         t`It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${laneNameAt(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
       assert: {
-        claim: 'The one that was removed led until then, and another one leads afterwards; there was one election.',
+        claim:
+          'The one that was removed led until then, and another one leads afterwards; there was one election.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === memberOf(run, 'removeMember') &&
           laneOf(run, shown) !== memberOf(run, 'removeMember') &&

@@ -25,7 +25,8 @@ import {
 /** Finds a note from a client's workload, such as `c1 stored true`. */
 const noted = (pattern: RegExp): EventFinder => event('note', (run, at) => pattern.test(noteAt(run, at)));
 const noteAt = (run: RunModel, at: number): string => run.trace.text(at, 0);
-const logged = (pattern: RegExp): EventFinder => event('log', (run, at) => pattern.test(run.trace.text(at, 1)));
+const logged = (pattern: RegExp): EventFinder =>
+  event('log', (run, at) => pattern.test(run.trace.text(at, 1)));
 const requests = (pattern: RegExp): EventFinder => begins((operation) => pattern.test(operation.label));
 
 const sameFault: Lesson = {
@@ -319,7 +320,8 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 500, afterMs: 400 },
-      text: ({ run, at }) => t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same moment.`,
+      text: ({ run, at }) =>
+        t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same moment.`,
       question: {
         prompt: 'Who declares it dead?',
         choices: ['The leader, after a timeout', 'A majority, by a vote', 'Nobody'],
@@ -334,7 +336,8 @@ const gossip: Lesson = {
       answer: ({ run, at, shown }) =>
         t`${between(run, at, shown)} later the leader still sends it heartbeats. It stays a member, and counts for the size of a majority, until somebody removes it.`,
       assert: {
-        claim: 'The same machine crashed at the same moment in both runs. Gossip has declared it dead; etcd’s leader still sends to it.',
+        claim:
+          'The same machine crashed at the same moment in both runs. Gossip has declared it dead; etcd’s leader still sends to it.',
         holds: ({ run, at, shown, runs: [other = run] }) => {
           const [crash, dead] = [event('crash')(other, -1), logged(/is dead/)(other, -1)];
           return (

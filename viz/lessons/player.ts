@@ -294,12 +294,7 @@ class LessonPanel {
         h('a', { href: '#lessons' }, t`Lessons`),
         t` \u203a ${number} of ${lessons.length}`,
       ),
-      button(
-        t`Notes`,
-        t`Speaker notes, in a separate window`,
-        () => this.openNotes(),
-        'plain lesson-notes',
-      ),
+      button(t`Notes`, t`Speaker notes, in a separate window`, () => this.openNotes(), 'plain lesson-notes'),
       h('h2', { id: 'lesson-title' }, translated(lesson.title)),
       progress(lesson, place.step, actions.goTo),
       ...body,
@@ -340,7 +335,13 @@ class LessonPanel {
     ];
   }
 
-  private choice(message: string, at: number, letter: number, right: number, { chosen }: LessonPosition): HTMLElement {
+  private choice(
+    message: string,
+    at: number,
+    letter: number,
+    right: number,
+    { chosen }: LessonPosition,
+  ): HTMLElement {
     const state = chosen === null ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
     const mark = { right: '\u2713', wrong: '\u2717', other: '', '': '' }[state];
     return h(
@@ -401,9 +402,7 @@ class LessonPanel {
         h(
           'a',
           { class: 'lesson-live primary', href: runAddress(run, this.ends[at] ?? 0) },
-          lesson.runs.length > 1
-            ? t`Continue live: the cluster ${translated(run.name)}`
-            : t`Continue live`,
+          lesson.runs.length > 1 ? t`Continue live: the cluster ${translated(run.name)}` : t`Continue live`,
         ),
       ),
       h('p', { class: 'quiet' }, t`The same on the command line:`),

@@ -2,7 +2,18 @@
 import { clientNote } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
-import { arg, between, count, injected, event, type EventFinder, type Lesson, nsOf, thereafter, laneNameAt } from './lesson.ts';
+import {
+  arg,
+  between,
+  count,
+  injected,
+  event,
+  type EventFinder,
+  type Lesson,
+  nsOf,
+  thereafter,
+  laneNameAt,
+} from './lesson.ts';
 
 // --- watch resume
 
@@ -107,7 +118,8 @@ export const watchResume: Lesson = {
       answer: ({ run, shown }) =>
         t`${arg(run, shown, 'watched', 'count')} changes at once, up to revision ${revision(run, shown)}. Every member has every revision until it is compacted, so it does not matter where one asks. Had somebody compacted them away, c2 would be told so, instead of missing them silently.`,
       assert: {
-        claim: 'All changes that c2 ever heard of, counted, are as many as there were revisions: none missing, none twice.',
+        claim:
+          'All changes that c2 ever heard of, counted, are as many as there were revisions: none missing, none twice.',
         holds: ({ run, shown }) =>
           eventsUpTo(run, shown) === revision(run, shown) - 1 && nsOf(run, shown) > 0,
       },
@@ -138,7 +150,11 @@ function noteAt(run: RunModel, at: number): V2WatchNote {
   return clientNote(run.trace.text(at, 0))?.data as V2WatchNote;
 }
 
-function noted(client: string, topic: string, where: (noteAt: V2WatchNote) => boolean = () => true): EventFinder {
+function noted(
+  client: string,
+  topic: string,
+  where: (noteAt: V2WatchNote) => boolean = () => true,
+): EventFinder {
   return event('note', (run, at) => {
     const note = clientNote(run.trace.text(at, 0));
     return note?.client === client && note.topic === topic && where(note.data as V2WatchNote);
@@ -251,7 +267,8 @@ export const v2Watch: Lesson = {
       answer: ({ run, at, shown }) =>
         t`Its next watch begins at ${noteAt(run, shown).waitIndex.toLocaleString('en-US')}. While it was away /d/x changed ${missed(run, noteAt(run, at))} times that ${prompt} has heard of. ${slow} will not hear of one.`,
       assert: {
-        claim: 'The new watch begins after the index at which the old one was refused, and the key had changed in between.',
+        claim:
+          'The new watch begins after the index at which the old one was refused, and the key had changed in between.',
         holds: ({ run, at, shown }) =>
           noteAt(run, shown).waitIndex === noteAt(run, at).etcdIndex + 1 && missed(run, noteAt(run, at)) > 0,
       },

@@ -143,7 +143,12 @@ const plainCalls: readonly (readonly [ClientCall, string])[] = [
   [{ kind: 'grant', lease: 1, ttlSeconds: 5, keep: true }, translatable('grant a lease')],
 ];
 
-function callActs(group: string, client: number, via: number, kinds: readonly ClientCall['kind'][]): MenuAction[] {
+function callActs(
+  group: string,
+  client: number,
+  via: number,
+  kinds: readonly ClientCall['kind'][],
+): MenuAction[] {
   return plainCalls
     .filter(([{ kind }]) => kinds.includes(kind))
     .map(([request, label]) => ({

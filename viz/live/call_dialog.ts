@@ -43,7 +43,11 @@ export class CallDialog {
     kind.value = start.kind;
     const kindNow = (): CallKind => kind.value as CallKind;
     kind.addEventListener('change', () => fields.show(kindNow(), members, 0));
-    const waitForResponse = h('input', { id: 'call-go-on', type: 'checkbox', checked: this.waitsForResponse });
+    const waitForResponse = h('input', {
+      id: 'call-go-on',
+      type: 'checkbox',
+      checked: this.waitsForResponse,
+    });
     const form = h('form', { method: 'dialog' });
     form.append(
       h('h2', { id: 'call-title' }, t`Send a client request`),

@@ -122,7 +122,11 @@ function resultOf(model: RunModel, event: number, action: CallAction): CallResul
   return { event: returnEvent, description, result, state: status === 0 ? 'ok' : 'failed' };
 }
 
-function watchResult(model: RunModel, event: number, opened: number | undefined): Omit<CallResult, 'description'> {
+function watchResult(
+  model: RunModel,
+  event: number,
+  opened: number | undefined,
+): Omit<CallResult, 'description'> {
   const { trace } = model;
   if (opened === undefined) return { event, result: t`requested`, state: 'open' };
   const watch = trace.arg(opened, watchNumber);
@@ -191,7 +195,10 @@ export function callResultList(live: LiveRun, go: (event: number) => void): HTML
   return h('div', place, list);
 }
 
-function resultRow({ event, description, result, state }: CallResult, go: (event: number) => void): HTMLElement {
+function resultRow(
+  { event, description, result, state }: CallResult,
+  go: (event: number) => void,
+): HTMLElement {
   const button = h(
     'button',
     {

@@ -99,11 +99,7 @@ export class ForksDialog {
     });
     const hint = fixed
       ? null
-      : h(
-          'p',
-          { class: 'quiet' },
-          t`To fork a run, right-click a lane, a message or a name, or press A.`,
-        );
+      : h('p', { class: 'quiet' }, t`To fork a run, right-click a lane, a message or a name, or press A.`);
     return h('div', {}, h('ul', { class: 'fork-list', 'aria-label': t`Runs` }, ...rows), hint);
   }
 

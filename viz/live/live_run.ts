@@ -328,14 +328,16 @@ class Simulator {
 
   async state(request: WorkerRequest): Promise<LiveState> {
     const response = await this.send(request);
-    if (response.type !== 'state') throw new Error(`unexpected worker response ${response.type} to request ${request.type}`);
+    if (response.type !== 'state')
+      throw new Error(`unexpected worker response ${response.type} to request ${request.type}`);
     return response;
   }
 
   /** Returns the trace file of the run so far. */
   async finish(): Promise<Uint8Array> {
     const response = await this.send({ type: 'finish' });
-    if (response.type !== 'result') throw new Error(`unexpected worker response ${response.type} to request finish`);
+    if (response.type !== 'result')
+      throw new Error(`unexpected worker response ${response.type} to request finish`);
     return response.bytes;
   }
 

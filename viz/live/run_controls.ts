@@ -323,7 +323,8 @@ export class RunControls {
     const { bugs } = view.session.model.info.options;
     const nameOf = (at: number): string =>
       t`without ${at < 0 ? t`the injected ${bugs.join(', ')}` : this.describeFault(at)}`;
-    const onProgress = (runs: number, of: number): void => status.showProgress(t`${doing}: ${runs} of ${of} tried`);
+    const onProgress = (runs: number, of: number): void =>
+      status.showProgress(t`${doing}: ${runs} of ${of} tried`);
     status.attempt(
       doing,
       async () => {
@@ -370,7 +371,12 @@ class WorkStatus {
   private readonly errorElement = h('p', { class: 'work-error', role: 'alert', hidden: true });
   private readonly progressElement = h('p', { role: 'status' });
   private readonly stopper = h('button', { type: 'button', class: 'plain' }, t`Stop`);
-  private readonly doing = h('div', { class: 'work-doing', hidden: true }, this.progressElement, this.stopper);
+  private readonly doing = h(
+    'div',
+    { class: 'work-doing', hidden: true },
+    this.progressElement,
+    this.stopper,
+  );
   readonly elements = [this.errorElement, this.doing];
   private readonly otherPlace: () => StatusDialog | null;
   private busy = false;
@@ -450,7 +456,11 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
   go.addEventListener('click', () => toggle(live));
   const step = button(t`Step`, t`Advance to the next event (Y)`, () => void live.step());
   const act = button(t`Inject fault \u2026`, t`Crash, partition, slow down \u2026 (A)`, actions.act);
-  const request = button(t`Put, get \u2026`, t`Send a client request: put, get, watch, lease (P)`, actions.request);
+  const request = button(
+    t`Put, get \u2026`,
+    t`Send a client request: put, get, watch, lease (P)`,
+    actions.request,
+  );
   const finish = button(t`Finish and check`, t`End the run here and check every property`, actions.finish);
   const render = (): void => {
     go.textContent = live.running ? t`Pause` : t`Resume`;

@@ -141,9 +141,7 @@ export async function unpack(packed: string): Promise<PackedList> {
   try {
     value = parseUntrustedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
   } catch {
-    throw new PackedListError(
-      t`iv: expected a fault schedule, found truncated or corrupt data`,
-    );
+    throw new PackedListError(t`iv: expected a fault schedule, found truncated or corrupt data`);
   }
   if (!packedSchema.safeParse(value).success)
     throw new PackedListError(t`iv: expected a fault schedule, found something else`);

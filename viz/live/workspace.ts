@@ -220,7 +220,8 @@ export class Workspace {
     };
     const response = await callWorker({ type: 'nearest', spec, brokenNs }, onMessage, stop);
     if (response.type === 'error') throw new MessageError(response.error);
-    if (response.type !== 'nearest') throw new Error(`unexpected worker response ${response.type} to request nearest`);
+    if (response.type !== 'nearest')
+      throw new Error(`unexpected worker response ${response.type} to request nearest`);
     const atNs = spec.faultSchedule[response.without]?.atNs ?? 0;
     const added = branches.add(nameOf(response.without), atNs, await loaded(response.bytes), shown.id);
     branches.show(shown.id);

@@ -21,7 +21,10 @@ export function flagEvents(trace: TraceView): Int32Array {
 }
 
 /** Appends the recovery phase's `heal`, which is in the trace but not in the fault schedule. */
-export function withRecovery(schedule: readonly ScheduledFault[], trace: TraceView): readonly ScheduledFault[] {
+export function withRecovery(
+  schedule: readonly ScheduledFault[],
+  trace: TraceView,
+): readonly ScheduledFault[] {
   const heal = JSON.stringify({ kind: 'heal' });
   const event = eventsOf(trace, 'fault').findLast((each) => trace.text(each, 0) === heal);
   const atNs = trace.timesNs[event ?? -1] ?? 0;

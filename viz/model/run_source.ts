@@ -32,7 +32,10 @@ export function sourceOf(address: URL, page: PageTexts): RunSource {
   if (trace !== null) return { kind: 'url', url: trace };
   const scenario = params.get('scenario');
   if (scenario === null) return { kind: 'none' };
-  return { kind: 'live', request: { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) } };
+  return {
+    kind: 'live',
+    request: { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) },
+  };
 }
 
 /** Merges a URL's query and fragment parameters. The fragment takes precedence. */
@@ -145,7 +148,9 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
     }
   });
   if (response.type === 'result') return response.bytes;
-  throw response.type === 'error' ? new MessageError(response.error) : new Error(t`the worker returned no result`);
+  throw response.type === 'error'
+    ? new MessageError(response.error)
+    : new Error(t`the worker returned no result`);
 }
 
 /** Returns the runnable scenarios. The lists are empty if there is no worker or `stop` aborts. */

@@ -171,7 +171,8 @@ export function watchTracks({ trace, rare }: Pick<RunModel, 'trace' | 'rare'>): 
     const payload = news[i] as WatchPayload;
     const track = tracks.get(watch);
     if (track === undefined) tracks.set(watch, new Track(watch, trace.lanes[event] as number, payload));
-    else track.receive(event, trace.timesNs[event] as number, trace.arg(event, watchRevision), payload, known);
+    else
+      track.receive(event, trace.timesNs[event] as number, trace.arg(event, watchRevision), payload, known);
   });
   return [...tracks.values()].sort((a, b) => a.lane - b.lane || a.watch - b.watch);
 }

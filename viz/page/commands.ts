@@ -63,18 +63,19 @@ export const commands: readonly Command[] = [
   command('ArrowUp', '\u2191', translatable('nearest event of the lane above'), (context) =>
     step(context, eventOnOtherLane, -1),
   ),
-  command(
-    'Enter',
-    'Enter',
-    translatable('focus the inspector; Esc returns'),
-    ({ inspector }) => inspector.enter(),
+  command('Enter', 'Enter', translatable('focus the inspector; Esc returns'), ({ inspector }) =>
+    inspector.enter(),
   ),
   command('Space', 'Space', translatable('play, or pause'), ({ controls, transport }) => {
     if (!controls.toggleLive()) transport.toggle();
   }),
   command('.', '.', translatable('next event, on any lane'), (context) => step(context, adjacentEvent, 1)),
-  command(',', ',', translatable('previous event, on any lane'), (context) => step(context, adjacentEvent, -1)),
-  command('Shift+ArrowRight', 'Shift \u2192', translatable('move right'), ({ session }) => pan(session, 0.15)),
+  command(',', ',', translatable('previous event, on any lane'), (context) =>
+    step(context, adjacentEvent, -1),
+  ),
+  command('Shift+ArrowRight', 'Shift \u2192', translatable('move right'), ({ session }) =>
+    pan(session, 0.15),
+  ),
   command('Shift+ArrowLeft', 'Shift \u2190', translatable('move left'), ({ session }) => pan(session, -0.15)),
   command('+ =', '+', translatable('zoom in'), ({ session }) => zoom(session, 1.6)),
   command('- _', '\u2212', translatable('zoom out'), ({ session }) => zoom(session, 1 / 1.6)),
@@ -102,15 +103,16 @@ export const commands: readonly Command[] = [
     rare(context, ['fault', 'crash', 'diskFault'], 1),
   ),
   command('F', '', '', (context) => rare(context, ['fault', 'crash', 'diskFault'], -1)),
-  command('v', 'V', translatable('next violation (Shift: previous)'), ({ session }) =>
-    violation(session, 1),
-  ),
+  command('v', 'V', translatable('next violation (Shift: previous)'), ({ session }) => violation(session, 1)),
   command('V', '', '', ({ session }) => violation(session, -1)),
   command('/', '/', translatable('search'), ({ search }) => search.focus()),
   command('n', 'N', translatable('next search hit (Shift: previous)'), ({ search }) => search.step(1)),
   command('N', '', '', ({ search }) => search.step(-1)),
-  command('s S', 'S', translatable('switch between the lanes and the stage (a slow-motion animation)'), (context) =>
-    context.stage(),
+  command(
+    's S',
+    'S',
+    translatable('switch between the lanes and the stage (a slow-motion animation)'),
+    (context) => context.stage(),
   ),
   command('b B', 'B', translatable('table of events'), (context) => context.table()),
   command('d D', 'D', translatable('compare with another trace, or stop'), (context) => context.compare()),
@@ -149,8 +151,15 @@ export const commands: readonly Command[] = [
   command('r R', 'R', translatable('runs and forks: show, compare, leave out, save'), ({ controls }) =>
     controls.openForks(),
   ),
-  command('g G', 'G', translatable('pause or resume a live run'), ({ controls }) => void controls.toggleLive()),
-  command('y Y', 'Y', translatable('advance a live run to the next event'), ({ controls }) => controls.step()),
+  command(
+    'g G',
+    'G',
+    translatable('pause or resume a live run'),
+    ({ controls }) => void controls.toggleLive(),
+  ),
+  command('y Y', 'Y', translatable('advance a live run to the next event'), ({ controls }) =>
+    controls.step(),
+  ),
   command('o O', 'O', translatable('open another trace'), (context) => context.open()),
   command('?', '?', translatable('this list'), (context) => context.help()),
 ];

@@ -306,7 +306,8 @@ function group(failure: FailureRow): HTMLElement {
 
 function runLink(run: FailedRun): HTMLElement {
   const label = `${run.scenario} ${run.seed}`;
-  if (!run.known) return h('li', { title: t`This run uses a scenario file: reproduce it with the command` }, label);
+  if (!run.known)
+    return h('li', { title: t`This run uses a scenario file: reproduce it with the command` }, label);
   return h('li', {}, h('a', { href: failedRunAddress(run), class: 'seed' }, label));
 }
 

@@ -8,7 +8,9 @@ import { legend } from './header.ts';
 export function helpDialog(): { readonly element: HTMLDialogElement; readonly toggle: () => void } {
   const rows = commands
     .filter((command) => command.shown !== '')
-    .map((command) => h('li', {}, h('kbd', {}, command.shown), h('span', {}, translated(command.description))));
+    .map((command) =>
+      h('li', {}, h('kbd', {}, command.shown), h('span', {}, translated(command.description))),
+    );
   const dialog = h(
     'dialog',
     { class: 'help', 'aria-labelledby': 'help-title' },

@@ -205,7 +205,8 @@ function announceChanges(session: Session, announce: (message: string) => void):
   session.onChange((change) => {
     const playing = session.playheadNs >= 0;
     // Do not announce selections during playback, where they change too quickly.
-    if (change === 'selection' ? !playing : change === 'playhead' && !playing) announce(announcement(session));
+    if (change === 'selection' ? !playing : change === 'playhead' && !playing)
+      announce(announcement(session));
     else if (change === 'cone') announce(describeCone(session));
     else if (change === 'lanes') announce(describeLanes(session));
   });
@@ -239,9 +240,7 @@ async function copyLink(
   const link = linkTo(await runAddress(workspace), session, theme.name);
   if (!session.live) history.replaceState(null, '', link);
   navigator.clipboard?.writeText(link).then(showCopied, () => undefined);
-  announce(
-    session.live ? t`Copied a link to the run so far` : t`The address is a link to this view`,
-  );
+  announce(session.live ? t`Copied a link to the run so far` : t`The address is a link to this view`);
 }
 
 function announcement(session: Session): string {
@@ -380,7 +379,11 @@ class LazyControls {
  * Returns a placeholder for the event table, which is loaded on first use. `announce` reports a loading
  * error.
  */
-function lazyTable(session: Session, go: (event: number) => void, announce: (message: string) => void): HTMLElement {
+function lazyTable(
+  session: Session,
+  go: (event: number) => void,
+  announce: (message: string) => void,
+): HTMLElement {
   const place = h('div', { hidden: true });
   let requested = false;
   session.onChange((change) => {

@@ -45,9 +45,14 @@ export class SectionRouter {
     const lesson = params.get('lesson');
     const swarm = params.get('swarm') ?? params.get('fleet');
     if (lesson !== null)
-      this.openLesson(lesson, Number(params.get('step') ?? '1') - 1, params.has('shown') || params.has('embed'));
+      this.openLesson(
+        lesson,
+        Number(params.get('step') ?? '1') - 1,
+        params.has('shown') || params.has('embed'),
+      );
     else if (params.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
-    else if (params.has('gallery')) this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
+    else if (params.has('gallery'))
+      this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
     else if (swarm !== null) this.openSwarm(navigation, swarm);
   }
 

@@ -130,8 +130,19 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly ScenarioLink[] 
  * results.
  */
 function entryCards(pick: () => void): HTMLElement[] {
-  const entryCard = (to: string | null, path: string, name: string, description: string, way: string): HTMLElement => {
-    const inside = [icon(path), h('strong', {}, name), h('span', {}, description), h('em', {}, `${way} \u2192`)];
+  const entryCard = (
+    to: string | null,
+    path: string,
+    name: string,
+    description: string,
+    way: string,
+  ): HTMLElement => {
+    const inside = [
+      icon(path),
+      h('strong', {}, name),
+      h('span', {}, description),
+      h('em', {}, `${way} \u2192`),
+    ];
     return to === null
       ? h('button', { type: 'button', class: 'entry-card drop takes', onclick: pick }, ...inside)
       : h('a', { class: 'entry-card', href: to }, ...inside);

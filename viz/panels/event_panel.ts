@@ -9,7 +9,12 @@ import { type Child, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { countCone } from '../model/cone.ts';
 import { diskStateAt, type Durability, type FileState, type LogEntry, raftLogAt } from '../model/disk.ts';
-import { argumentRows, describeRequestAndResult, describeTraceEvent, laneName } from '../model/describe_event.ts';
+import {
+  argumentRows,
+  describeRequestAndResult,
+  describeTraceEvent,
+  laneName,
+} from '../model/describe_event.ts';
 import { clockAt, isAccurate } from '../model/faults.ts';
 import { memberStateAt } from '../model/members.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';

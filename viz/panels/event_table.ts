@@ -303,6 +303,10 @@ export function tableCells(model: RunModel, event: number, kind: number): readon
     laneName(model, trace.lanes[event] as number),
   ];
   if (tableColumns(kind).at(-1) === 'what happened')
-    return [...head, translated(plainName(kindSchemas[own]?.name ?? 'event')), describeTraceEvent(model, event)];
+    return [
+      ...head,
+      translated(plainName(kindSchemas[own]?.name ?? 'event')),
+      describeTraceEvent(model, event),
+    ];
   return [...head, ...argumentRows(model, event).map(([, value]) => value)];
 }

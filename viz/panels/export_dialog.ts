@@ -112,7 +112,11 @@ export class ExportDialog {
   private item(choice: ExportFormat): HTMLElement {
     const button = h('button', { type: 'button', class: 'export-choice' });
     if (choice.whole) button.dataset['whole'] = '';
-    button.append(h('strong', {}, choice.name), h('span', {}, choice.description), h('code', {}, choice.ending));
+    button.append(
+      h('strong', {}, choice.name),
+      h('span', {}, choice.description),
+      h('code', {}, choice.ending),
+    );
     button.addEventListener('click', () => void this.save(choice));
     return h('li', {}, button);
   }
@@ -225,9 +229,7 @@ interface Template {
 async function fetchedTemplate(): Promise<Template> {
   const response = await fetch(new URL('standalone.html', location.href)).catch(() => null);
   if (response === null || !response.ok)
-    throw new Error(
-      t`could not fetch standalone.html: run \`npm run build\` to create it`,
-    );
+    throw new Error(t`could not fetch standalone.html: run \`npm run build\` to create it`);
   return split(await response.text());
 }
 

@@ -177,7 +177,13 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
   ];
 }
 
-const statusMarks = { passed: '\u2713', violated: '\u2717', unknown: '?', 'not guaranteed': '\u2013', 'not exercised': '\u25cb' } as const;
+const statusMarks = {
+  passed: '\u2713',
+  violated: '\u2717',
+  unknown: '?',
+  'not guaranteed': '\u2013',
+  'not exercised': '\u25cb',
+} as const;
 
 function checkItem(check: CheckResult): HTMLElement {
   return h(

@@ -134,7 +134,10 @@ export class MemberStatePanel {
       return;
     }
     this.status.textContent = describeMoment(result);
-    replaceChildren(this.body, ...stateSections(result, info).map((part) => this.part(part.title, part.body)));
+    replaceChildren(
+      this.body,
+      ...stateSections(result, info).map((part) => this.part(part.title, part.body)),
+    );
   }
 
   private part(title: string, body: readonly Child[]): HTMLElement {
@@ -320,7 +323,10 @@ function watchesBody({ synced, unsynced, victims, streams }: WatchesInspection):
   ];
 }
 
-function watcherTable(watchers: readonly WatcherInspection[], streams: WatchesInspection['streams']): HTMLElement {
+function watcherTable(
+  watchers: readonly WatcherInspection[],
+  streams: WatchesInspection['streams'],
+): HTMLElement {
   return table(
     [t`stream`, t`id`, t`range`, t`from`, t`next`, t`waiting`],
     watchers.map(({ stream, id, range, start, next }) => [

@@ -326,7 +326,7 @@ export class Finder {
 
 function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
   const { name, label, group } = typeOf(type, own);
-  return [name.toLowerCase(), ...inBothLanguages(label), ...inBothLanguages(groupNames[group] ?? '')].some((each) =>
-    matchesAny(values, each),
+  return [name.toLowerCase(), ...inBothLanguages(label), ...inBothLanguages(groupNames[group] ?? '')].some(
+    (each) => matchesAny(values, each),
   );
 }

@@ -70,7 +70,12 @@ export function filmAfter(
  * Describes the latest fault, candidacy or election. `isQuestionOpen` hides spoilers: violations, goals and a
  * crash's effect on the disk.
  */
-export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | null, isQuestionOpen = false): string {
+export function newsAt(
+  model: RunModel,
+  atNs: number,
+  plain: BeginnerLevel | null,
+  isQuestionOpen = false,
+): string {
   if (plain !== null) {
     for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
       const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
@@ -95,7 +100,11 @@ export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | nul
 }
 
 /** Describes an event for beginners. Returns '' for an unimportant one. */
-function plainNews({ trace, info, operations, lives }: RunModel, event: number, plain: BeginnerLevel): string {
+function plainNews(
+  { trace, info, operations, lives }: RunModel,
+  event: number,
+  plain: BeginnerLevel,
+): string {
   const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
   switch (trace.kinds[event]) {
     case Kind.crash:

@@ -183,9 +183,7 @@ const restMs = 1500;
 function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): number[] {
   const toNs = Math.min(endNs, untilNs);
   if (!(fromNs >= 0 && fromNs < toNs))
-    throw new Error(
-      t`a clip must start before it ends, between 0 and ${(endNs / 1e9).toFixed(3)} s`,
-    );
+    throw new Error(t`a clip must start before it ends, between 0 and ${(endNs / 1e9).toFixed(3)} s`);
   const frames: number[] = [];
   for (let atNs = fromNs; atNs < toNs; atNs = after(atNs, frameMs)) {
     if (frames.push(atNs) * frameMs > clipMsMax)

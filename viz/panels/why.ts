@@ -74,7 +74,9 @@ export function whyPanel(session: Session): HTMLElement {
 /** Returns the events that explain a violation, in trace order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const { trace, flags } = model;
-  const operations = violation.operations.slice(0, listedMax).flatMap((id) => model.operations.byId(id) ?? []);
+  const operations = violation.operations
+    .slice(0, listedMax)
+    .flatMap((id) => model.operations.byId(id) ?? []);
   const [illegal] = operations;
   const last = Math.max(lowerBound(trace.timesNs, violation.atNs + 1) - 1, illegal?.returnEvent ?? -1);
   // Look for lost writes only after the first operation began or, without operations, from the last crash on.
@@ -96,7 +98,10 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     ),
   ];
   const found = isEtcd
-    ? explanations.reduce((previous: Cause[], explanation) => (previous.length > 0 ? previous : explanation()), [])
+    ? explanations.reduce(
+        (previous: Cause[], explanation) => (previous.length > 0 ? previous : explanation()),
+        [],
+      )
     : [];
   const fault = flags.findLast(({ kind, event }) => kind === 'fault' && event <= last);
   const causes = [
@@ -138,7 +143,10 @@ const nameOf = ({ info }: RunModel, lane: number): string =>
 const stateOf = ({ trace, lives, progress }: RunModel, lane: number, event: number): MemberState =>
   memberStateAt(trace, lives.get(lane), progress.get(lane), event);
 
-function responseCause(model: RunModel, { lane, label: description, result, invokeEvent, returnEvent }: Operation): Cause {
+function responseCause(
+  model: RunModel,
+  { lane, label: description, result, invokeEvent, returnEvent }: Operation,
+): Cause {
   const name = nameOf(model, lane);
   if (returnEvent < 0)
     return { event: invokeEvent, description: t`${name} sends ${description}, and never gets a response` };
@@ -201,7 +209,12 @@ function electedWithout(model: RunModel, start: number, last: number, index: num
   const [lane, term] = [trace.lanes[event] as number, trace.arg(event, argument('role', 'term'))];
   const end = raftLogAt(model, lane, event).find((entry) => entry.term < term)?.index ?? Infinity;
   return end < index
-    ? [{ event, description: t`${nameOf(model, lane)} is elected, though its log ends before entry ${index}` }]
+    ? [
+        {
+          event,
+          description: t`${nameOf(model, lane)} is elected, though its log ends before entry ${index}`,
+        },
+      ]
     : [];
 }
 
@@ -246,7 +259,10 @@ function staleRead(model: RunModel, { id, invokeEvent, returnEvent }: Operation)
     (event) => event < invokeEvent && trace.lanes[event] === newer?.lane,
   );
   if (elected !== undefined)
-    causes.push({ event: elected, description: t`${describeTraceEvent(model, elected)}, and ${name} does not know it` });
+    causes.push({
+      event: elected,
+      description: t`${describeTraceEvent(model, elected)}, and ${name} does not know it`,
+    });
   return causes;
 }
 
@@ -266,7 +282,8 @@ const onLane =
   ({ trace }: RunModel, lane: number) =>
   (event: number): boolean =>
     trace.lanes[event] === lane;
-const laneNameAt = (model: RunModel, event: number): string => nameOf(model, model.trace.lanes[event] as number);
+const laneNameAt = (model: RunModel, event: number): string =>
+  nameOf(model, model.trace.lanes[event] as number);
 const isElected =
   ({ trace }: RunModel) =>
   (event: number): boolean =>
@@ -359,7 +376,9 @@ function missingEntry(model: RunModel, violation: Violation, last: number): Caus
   return [
     ...cutAt(model, commit),
     { event: commit, description: t`${laneNameAt(model, commit)} counts entry ${index} as committed` },
-    ...[...votes].slice(0, listedMax).map((event) => ({ event, description: describeTraceEvent(model, event) })),
+    ...[...votes]
+      .slice(0, listedMax)
+      .map((event) => ({ event, description: describeTraceEvent(model, event) })),
     { event: elected, description: t`${name} is elected for term ${term}, without that entry` },
   ];
 }
@@ -477,7 +496,9 @@ function leaseHandedOver(model: RunModel, { id }: Violation, last: number): Caus
   return [
     ...cutAt(model, elected),
     ...cause(since('crash'), () => t`${nameOf(model, lane)} crashes`),
-    ...[since('pause'), since('resume')].flatMap((event) => cause(event, () => describeTraceEvent(model, event))),
+    ...[since('pause'), since('resume')].flatMap((event) =>
+      cause(event, () => describeTraceEvent(model, event)),
+    ),
     {
       event: elected,
       description: t`${laneNameAt(model, elected)} leads after ${nameOf(model, lane)}. From now on its clock measures the leases`,

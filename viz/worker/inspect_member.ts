@@ -45,7 +45,10 @@ export class MemberInspector {
   inspect({ spec, member, atNs }: InspectRequest): MemberInspection {
     const run = JSON.stringify(spec);
     if (this.timeline === null || run !== this.run) {
-      this.timeline = new Timeline(requestOf(spec), { keyframesMax: keyframes, clock: () => performance.now() });
+      this.timeline = new Timeline(requestOf(spec), {
+        keyframesMax: keyframes,
+        clock: () => performance.now(),
+      });
       this.run = run;
     }
     const moment = this.timeline.seek(atNs);
@@ -175,7 +178,11 @@ function shortText(text: string): string {
 
 function watchesOf(watches: WatchableStore): WatchesInspection {
   const streams: WatchStream[] = [...watches.openStreams];
-  const groups = { synced: [] as WatcherInspection[], unsynced: [] as WatcherInspection[], victim: [] as WatcherInspection[] };
+  const groups = {
+    synced: [] as WatcherInspection[],
+    unsynced: [] as WatcherInspection[],
+    victim: [] as WatcherInspection[],
+  };
   for (const watcher of watches.watchers()) {
     if (watcher.state === 'gone') continue;
     const group = groups[watcher.state];

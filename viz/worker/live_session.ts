@@ -107,10 +107,7 @@ export class LiveSession {
     const shared = Math.min(trace.length, file.trace.length);
     if (shared < trace.length || file.trace.digestBefore(shared) !== trace.digestBefore(shared))
       throw new MessageError(
-        msg(
-          'viewer/replay-diverged',
-          'the replay diverged from the live run: this is a determinism bug',
-        ),
+        msg('viewer/replay-diverged', 'the replay diverged from the live run: this is a determinism bug'),
       );
     return file;
   }

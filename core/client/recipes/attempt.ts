@@ -56,7 +56,11 @@ export function* retryUntil<Response>(
   }
 }
 
-const transientCodes: readonly number[] = [grpcCodes.UNAVAILABLE, grpcCodes.RESOURCE_EXHAUSTED, grpcCodes.UNKNOWN];
+const transientCodes: readonly number[] = [
+  grpcCodes.UNAVAILABLE,
+  grpcCodes.RESOURCE_EXHAUSTED,
+  grpcCodes.UNKNOWN,
+];
 
 /** Whether the error is permanent. */
 function isFinal({ error }: Exclude<Outcome<never>, { readonly status: 'ok' }>): boolean {

@@ -6,7 +6,15 @@ import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task, WatchHandle } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs, refusedPauseMs } from './attempt.ts';
+import {
+  type RecipeResult,
+  deadlineNs,
+  done,
+  failure,
+  retryUntil,
+  leftMs,
+  refusedPauseMs,
+} from './attempt.ts';
 import { joinWaitQueue, leaveWaitQueue, ownedBy, type Ownership, waitForTurn } from './lock.ts';
 import type { Session } from './session.ts';
 
@@ -97,7 +105,8 @@ export class LeaderObserver {
   *next(timeoutMs: number): Task<Leader | null> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     for (;;) {
-      const seen = this.watch === null ? yield* this.readLeader(untilNs) : yield* this.awaitChange(this.watch, untilNs);
+      const seen =
+        this.watch === null ? yield* this.readLeader(untilNs) : yield* this.awaitChange(this.watch, untilNs);
       if (seen !== null) return seen;
       if ((yield* leftMs(this.client, untilNs)) <= 0) return null;
     }

@@ -13,7 +13,15 @@ import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { Event } from '../../store/watch/messages.ts';
 import type { EtcdClient, Outcome, Task, WatchHandle } from '../api.ts';
 import { prefixRange } from '../keys.ts';
-import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs, refusedPauseMs } from './attempt.ts';
+import {
+  type RecipeResult,
+  deadlineNs,
+  done,
+  failure,
+  retryUntil,
+  leftMs,
+  refusedPauseMs,
+} from './attempt.ts';
 import type { Session } from './session.ts';
 
 /** Page size for reading a snapshot. */

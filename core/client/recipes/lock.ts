@@ -134,7 +134,11 @@ function nextBefore(prefix: ByteString, { token }: Ownership) {
  * Leaves the wait queue. The value is false if the key was already gone. Safe to retry: it never deletes a
  * newer key.
  */
-export function* leaveWaitQueue(session: Session, place: Ownership, timeoutMs: number): Task<RecipeResult<boolean>> {
+export function* leaveWaitQueue(
+  session: Session,
+  place: Ownership,
+  timeoutMs: number,
+): Task<RecipeResult<boolean>> {
   const { client } = session;
   const untilNs = yield* deadlineNs(client, timeoutMs);
   const left = yield* retryUntil(client, untilNs, () =>

@@ -48,7 +48,9 @@ export class Queue {
     return this.queue.acknowledge(claim, timeoutMs);
   }
 
-  private *head(untilNs: number): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
+  private *head(
+    untilNs: number,
+  ): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
     const { client, items } = this.queue;
     const first = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(items), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 }),
@@ -98,7 +100,9 @@ export class PriorityQueue {
     return this.queue.acknowledge(claim, timeoutMs);
   }
 
-  private *head(untilNs: number): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
+  private *head(
+    untilNs: number,
+  ): Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>> {
     const { client, items } = this.queue;
     const lowest = yield* retryUntil(client, untilNs, () =>
       client.range({ ...prefixRange(items), limit: 1, keys_only: true }),
@@ -142,7 +146,9 @@ interface Head {
 }
 
 /** Finds the next item. `head` is null if the queue was empty at `revision`. */
-type FindHead = (untilNs: number) => Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>>;
+type FindHead = (
+  untilNs: number,
+) => Task<RecipeResult<{ readonly head: Head | null; readonly revision: number }>>;
 
 /**
  * The shared implementation of both queues. One txn moves an item to the consumer's claim key, so each item
@@ -173,7 +179,8 @@ class ClaimingQueue {
       failure: [],
     });
     if (put.status !== 'ok') return failure(put);
-    if (!put.response.succeeded) return { status: 'fail', message: 'the random item key already exists: enqueue the item again' };
+    if (!put.response.succeeded)
+      return { status: 'fail', message: 'the random item key already exists: enqueue the item again' };
     return done({ revision: put.response.header.revision });
   }
 
@@ -223,7 +230,11 @@ class ClaimingQueue {
    * Claims the head. The value is null if another consumer got it, or if an earlier attempt may have
    * succeeded.
    */
-  private *move({ item, conditions }: Head, key: ByteString, untilNs: number): Task<RecipeResult<Claim | null>> {
+  private *move(
+    { item, conditions }: Head,
+    key: ByteString,
+    untilNs: number,
+  ): Task<RecipeResult<Claim | null>> {
     const { client } = this;
     const compare: Compare[] = [
       { target: 'MOD', result: 'EQUAL', key: item.key, mod_revision: item.mod_revision },

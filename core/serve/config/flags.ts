@@ -70,7 +70,11 @@ const clustering: readonly FlagSpec[] = [
   booleanFlag('force-new-cluster', 'false', 'remove all other members and continue as a one-member cluster'),
   countFlag('skip-entry', '0', 'index of an entry to skip because applying it failed'),
   textFlag('auto-compaction-mode', 'periodic', 'periodic or revision'),
-  textFlag('auto-compaction-retention', '0', 'history to keep: hours, a duration such as 5m, or revisions; 0: all'),
+  textFlag(
+    'auto-compaction-retention',
+    '0',
+    'history to keep: hours, a duration such as 5m, or revisions; 0: all',
+  ),
 ];
 
 const security: readonly FlagSpec[] = [

@@ -117,13 +117,16 @@ export function recordApplyFailure(directory: string, index: number): void {
  */
 function skippedEntriesOf({ skippedEntry: requested, dataDirectory }: ServeConfig): ReadonlySet<number> {
   const lines = unappliedLines(dataDirectory);
-  const skipped = lines.filter((line) => line.endsWith(skippedSuffix)).map((line) => Number.parseInt(line, 10));
+  const skipped = lines
+    .filter((line) => line.endsWith(skippedSuffix))
+    .map((line) => Number.parseInt(line, 10));
   if (requested === 0 || skipped.includes(requested)) return new Set(skipped);
   if (!lines.includes(String(requested))) {
     const failing = lines.find((line) => !line.endsWith(skippedSuffix));
-    const found =
-      failing === undefined ? 'no entry has failed' : `the entry that failed is ${failing}`;
-    throw new ConfigError(`--skip-entry=${requested}: that entry did not fail to apply on this member; ${found}`);
+    const found = failing === undefined ? 'no entry has failed' : `the entry that failed is ${failing}`;
+    throw new ConfigError(
+      `--skip-entry=${requested}: that entry did not fail to apply on this member; ${found}`,
+    );
   }
   const allSkipped = [...skipped, requested];
   writeFileSync(

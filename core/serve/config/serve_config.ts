@@ -135,7 +135,11 @@ function corsOf(value: string): readonly string[] {
   return value === '*' ? [value] : parseUrls('cors', value);
 }
 
-function choiceOf<Choice extends string>(flags: FlagValues, name: string, choices: readonly Choice[]): Choice {
+function choiceOf<Choice extends string>(
+  flags: FlagValues,
+  name: string,
+  choices: readonly Choice[],
+): Choice {
   const value = flags.text(name);
   const found = choices.find((choice) => choice === value);
   if (found !== undefined) return found;

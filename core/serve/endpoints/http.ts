@@ -123,7 +123,11 @@ const htmlEscapes: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-function redirect({ method }: IncomingMessage, response: ServerResponse, { path, query }: RequestTarget): void {
+function redirect(
+  { method }: IncomingMessage,
+  response: ServerResponse,
+  { path, query }: RequestTarget,
+): void {
   const place = path.replace(
     /[^\w$&+,/:;=@.~-]/g,
     (byte) => `%${hexDigits(byte.charCodeAt(0), 2).toUpperCase()}`,
@@ -166,7 +170,11 @@ export class OriginPolicy {
       refuseHost(response, name);
       return false;
     }
-    const headerValue = this.allowed.has('*') ? '*' : this.allowed.has(originOf(origin ?? '')) ? origin : undefined;
+    const headerValue = this.allowed.has('*')
+      ? '*'
+      : this.allowed.has(originOf(origin ?? ''))
+        ? origin
+        : undefined;
     if (headerValue !== undefined) {
       response.setHeader('Access-Control-Allow-Headers', 'accept, content-type, authorization');
       response.setHeader('Access-Control-Allow-Methods', methodsAllowed);
@@ -174,12 +182,7 @@ export class OriginPolicy {
     }
     if (request.method === 'OPTIONS') response.end();
     else if (origin === undefined || headerValue !== undefined) return true;
-    else
-      sendText(
-        response,
-        403,
-        `origin ${JSON.stringify(origin)} is not allowed: see --cors\n`,
-      );
+    else sendText(response, 403, `origin ${JSON.stringify(origin)} is not allowed: see --cors\n`);
     return false;
   }
 }

@@ -54,7 +54,10 @@ export class ClientServer {
     const http1 = (server: HttpServer) => (connection: Socket) => void server.emit('connection', connection);
     const http2 = (connection: Socket): void => this.grpc.accept(connection);
     const all = { http1: http1(this.http), http2 };
-    const metricsOnly = { http1: http1(this.metrics), http2: (connection: Socket) => void connection.destroy() };
+    const metricsOnly = {
+      http1: http1(this.metrics),
+      http2: (connection: Socket) => void connection.destroy(),
+    };
     const share = createConnectionLimiter(connectionsMax());
     try {
       for (const [url, handlers] of [

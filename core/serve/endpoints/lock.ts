@@ -277,7 +277,11 @@ async function enqueue(
 }
 
 /** Waits until all earlier waiters have left the queue. On failure, removes this waiter's key. */
-async function awaitTurn(client: SessionClient, name: ByteString, entry: QueueEntry): Promise<ResponseHeader> {
+async function awaitTurn(
+  client: SessionClient,
+  name: ByteString,
+  entry: QueueEntry,
+): Promise<ResponseHeader> {
   try {
     for (;;) {
       const before = await client.call('range', {

@@ -33,10 +33,7 @@ export class MemberMetrics implements HttpHandler {
     const syncs = (name: string, help: string): Histogram =>
       new Histogram({ name: `etcd_${name}_duration_seconds`, help, buckets: syncBuckets, registers });
     this.walSyncs = syncs('disk_wal_fsync', 'Latency of WAL syncs.');
-    this.backendSyncs = syncs(
-      'disk_backend_commit',
-      'Latency of database syncs; each commit has two.',
-    );
+    this.backendSyncs = syncs('disk_backend_commit', 'Latency of database syncs; each commit has two.');
     this.snapSyncs = syncs('snap_fsync', 'Latency of snapshot file syncs.');
     this.snapDbSyncs = syncs('snap_db_fsync', 'Latency of syncing a database received from the leader.');
   }
@@ -147,8 +144,16 @@ function addStore(metrics: MemberMetrics, host: ServedMember): void {
   add('debugging_mvcc_current_revision', 'The current revision.', ({ store }) => store.currentRevision);
   add('debugging_mvcc_compact_revision', 'The compacted revision.', ({ store }) => store.compactRevision);
   add('debugging_mvcc_watch_stream_total', 'Open watch streams.', () => host.streamsOpen);
-  add('debugging_mvcc_slow_watcher_total', 'Number of unsynced watchers.', ({ watches }) => watches.unsyncedCount);
-  add('mvcc_db_open_read_transactions', 'Number of open read transactions.', ({ backend }) => backend.openReaders);
+  add(
+    'debugging_mvcc_slow_watcher_total',
+    'Number of unsynced watchers.',
+    ({ watches }) => watches.unsyncedCount,
+  );
+  add(
+    'mvcc_db_open_read_transactions',
+    'Number of open read transactions.',
+    ({ backend }) => backend.openReaders,
+  );
   add('debugging_mvcc_keys_total', 'Number of keys.', ({ store }) => store.keyCount);
   add('debugging_mvcc_db_total_size_in_bytes', 'Size of the database.', ({ backend }) => backend.sizeBytes);
   add(

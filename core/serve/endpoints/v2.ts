@@ -27,14 +27,7 @@ import { cleanPath, rootPath } from '../../store/v2/tree.ts';
 import { reasonOf } from '../config/errors.ts';
 import type { ServedMember, ServedV2Watcher } from '../host/member_host.ts';
 import { isSmallResponse } from '../host/responses.ts';
-import {
-  sendJson,
-  sendText,
-  createBodyWriter,
-  type HttpHandler,
-  percentDecoded,
-  readBody,
-} from './reply.ts';
+import { sendJson, sendText, createBodyWriter, type HttpHandler, percentDecoded, readBody } from './reply.ts';
 
 export class V2Handler implements HttpHandler {
   private readonly host: ServedMember;
@@ -287,7 +280,8 @@ function parseV2Request(
   const [recursive, sorted, wait, dir, quorum, stream] = (
     ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream'] as const
   ).map((name) => form.boolean(name) ?? false) as [boolean, boolean, boolean, boolean, boolean, boolean];
-  if (wait && method !== 'GET') throw v2Error(V2Code.invalidField, '"wait" can only be used with GET requests');
+  if (wait && method !== 'GET')
+    throw v2Error(V2Code.invalidField, '"wait" can only be used with GET requests');
   const prevValue = form.text('prevValue');
   if (prevValue === '') throw v2Error(V2Code.prevValueRequired, '"prevValue" cannot be empty');
   const noValue = form.boolean('noValueOnSuccess') ?? false;
@@ -458,7 +452,8 @@ function refuseChange(response: ServerResponse, { message }: ErrorResponse, id: 
   if (message === errors.memberNotFound.message) sendErrorMessage(response, 404, `No such member: ${id}`);
   else if (message === errors.peerUrlExists.message) {
     sendErrorMessage(response, 409, 'membership: peerURL exists');
-  } else if (message === errors.memberExists.message) sendErrorMessage(response, 409, 'membership: ID exists');
+  } else if (message === errors.memberExists.message)
+    sendErrorMessage(response, 409, 'membership: ID exists');
   else if (message === errors.memberBadUrls.message) sendErrorMessage(response, 400, message);
   else sendErrorMessage(response, 500, 'Internal Server Error');
 }

@@ -33,7 +33,12 @@ import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { RequestFailure } from '../config/errors.ts';
 import { recordApplyFailure } from '../config/member_config.ts';
 import type { Passwords } from '../security/passwords.ts';
-import { asMember, DeduplicatingLog, describeErrorWithLocation, bindToConnection } from '../security/fault_isolation.ts';
+import {
+  asMember,
+  DeduplicatingLog,
+  describeErrorWithLocation,
+  bindToConnection,
+} from '../security/fault_isolation.ts';
 import { Backup, backupRefusal } from './backup.ts';
 import { DirectoryDisk } from './disk.ts';
 import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink } from './network.ts';
@@ -388,7 +393,10 @@ export class MemberHost {
       recordApplyFailure(this.parts.directory, error.index);
       const hint = `to skip this entry, restart with --skip-entry=${error.index} (docs/how-to/serve.md)`;
       this.observer.onFailed(`${error.message}; ${hint}`);
-    } else this.observer.onFailed(`the member stopped after an internal error: ${describeErrorWithLocation(error)}`);
+    } else
+      this.observer.onFailed(
+        `the member stopped after an internal error: ${describeErrorWithLocation(error)}`,
+      );
     this.end();
   }
 
@@ -558,8 +566,7 @@ class MemberLog implements MemberObserver {
   }
 
   onRecovered({ entries, commitIndex, snapshotIndex, cutBytes }: RecoveryFacts): void {
-    if (cutBytes > 0)
-      this.log.line('warning', `wal: repaired: truncated a torn tail of ${cutBytes} bytes`);
+    if (cutBytes > 0) this.log.line('warning', `wal: repaired: truncated a torn tail of ${cutBytes} bytes`);
     if (commitIndex === 0) return;
     const text = `recovered from snapshot at index ${snapshotIndex} and ${entries.length} entries, commit index ${commitIndex}`;
     this.log.line('info', `etcdserver: ${text}`);
@@ -601,9 +608,19 @@ export class RequestMetrics {
     this.healthy = counter('health_success', 'Number of successful health checks.');
     this.unhealthy = counter('health_failures', 'Number of failed health checks.');
     this.byKind = new Map([
-      ['defragment', histogram('disk_backend_defrag', 'Latency of defragmentation.', exponentialBuckets(0.1, 13))],
+      [
+        'defragment',
+        histogram('disk_backend_defrag', 'Latency of defragmentation.', exponentialBuckets(0.1, 13)),
+      ],
       ['hash', histogram('mvcc_hash', 'Latency of hashing the database.', exponentialBuckets(0.01, 15))],
-      ['hash_kv', histogram('mvcc_hash_rev', 'Latency of hashing the store at a revision.', exponentialBuckets(0.01, 15))],
+      [
+        'hash_kv',
+        histogram(
+          'mvcc_hash_rev',
+          'Latency of hashing the store at a revision.',
+          exponentialBuckets(0.01, 15),
+        ),
+      ],
     ]);
     this.snapshots = histogram(
       'disk_backend_snapshot',
@@ -618,7 +635,8 @@ export class RequestMetrics {
     const startedMs = times === undefined ? 0 : performance.now();
     return (response) => {
       if (response.kind === 'error') {
-        if (failedProposalMessages.has(response.message) && isRaftRequest({ kind } as ClientRequest)) this.failed.inc();
+        if (failedProposalMessages.has(response.message) && isRaftRequest({ kind } as ClientRequest))
+          this.failed.inc();
       } else times?.observe((performance.now() - startedMs) / 1000);
     };
   }

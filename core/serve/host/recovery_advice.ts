@@ -40,7 +40,10 @@ export function withRecoveryAdvice(reason: string, config: ServeConfig, disk: Di
     );
   const id = alreadyBootstrapped.exec(reason)?.[1];
   if (id !== undefined)
-    return formatAdvice(`${reason}. If its directory is lost, remove the member and add it again`, replaceCommands(config, id));
+    return formatAdvice(
+      `${reason}. If its directory is lost, remove the member and add it again`,
+      replaceCommands(config, id),
+    );
   if (ofDisk.test(reason))
     return `${dataDirectory}: ${reason}. Check the disk (free space, permissions, health), then restart the member`;
   const version = newer.exec(reason)?.[1];
@@ -75,11 +78,18 @@ function replaceCommands(config: ServeConfig, id: string): string[] {
 }
 
 /** Returns the advice and commands for recovering without other members. */
-function standaloneAdvice(config: ServeConfig, disk: Disk, hasDatabase: boolean): readonly [string, string[]] {
+function standaloneAdvice(
+  config: ServeConfig,
+  disk: Disk,
+  hasDatabase: boolean,
+): readonly [string, string[]] {
   const { dataDirectory } = config;
   if (hasDatabase) {
     const file = `${shellQuote(`${dataDirectory}/${dbPath}`)} --skip-hash-check`;
-    return ['The database is intact: restore it into a new directory and start from there', restoreCommands(config, file)];
+    return [
+      'The database is intact: restore it into a new directory and start from there',
+      restoreCommands(config, file),
+    ];
   }
   if (tryRead(() => isWalComplete(disk)) === true) {
     const snaps = `${dataDirectory}/${snapDirectory}`;

@@ -189,7 +189,8 @@ export class RaftHttp implements PeerTransport {
     response.on('error', () => undefined);
     const path = (request.url ?? '/').split('?', 1)[0] as string;
     // Only browsers send an Origin header, and no peer is a browser.
-    if (request.headers.origin !== undefined) return sendText(response, 403, 'browser requests are not allowed on peer URLs\n');
+    if (request.headers.origin !== undefined)
+      return sendText(response, 403, 'browser requests are not allowed on peer URLs\n');
     if (this.raft.handle(request, response, path) || this.calls.handle(request, response, path)) return;
     const membership = this.handler?.membership() ?? null;
     if (path === '/version') {

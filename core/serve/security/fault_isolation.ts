@@ -68,7 +68,10 @@ export class ConnectionFaultIsolator {
     // The client cancelled the call before the response was sent.
     if (codeOf(error) === 'ERR_HTTP2_INVALID_STREAM') return;
     socket.destroy();
-    this.log.line('error', `embed: closed a connection that caused an error: ${describeErrorWithLocation(error)}`);
+    this.log.line(
+      'error',
+      `embed: closed a connection that caused an error: ${describeErrorWithLocation(error)}`,
+    );
   }
 }
 

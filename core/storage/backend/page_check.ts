@@ -192,7 +192,8 @@ function checkKeys(
   for (let index = 0; index < view.count; index++) {
     const key = view.key(index);
     if (key.length === 0) throw wrong('keys of at least one byte', `an empty key in element ${index}`);
-    if (previous !== undefined && key <= previous) throw wrong('ascending keys', `element ${index} out of order`);
+    if (previous !== undefined && key <= previous)
+      throw wrong('ascending keys', `element ${index} out of order`);
     previous = key;
   }
   if (view.count === 0 || previous === undefined) return;

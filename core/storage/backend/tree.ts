@@ -635,7 +635,12 @@ export class Pages implements NodeSource {
   fromFile(pageId: number): Uint8Array {
     const start = pageId * this.pageBytes;
     if (start + this.pageBytes > this.file.length) {
-      throw new BackendError('corruptPage', pageId, `a file of ${this.file.length} bytes`, 'a page beyond its end');
+      throw new BackendError(
+        'corruptPage',
+        pageId,
+        `a file of ${this.file.length} bytes`,
+        'a page beyond its end',
+      );
     }
     const overflow = readUint32(this.file, start + 12);
     const end = start + (overflow + 1) * this.pageBytes;

@@ -107,7 +107,11 @@ function readSegment(
   const { offset, crc, damage } = reader;
   const whole = damage === null && isZero(bytes, offset, bytes.length);
   if (!whole && !isTorn(reader)) {
-    const stale = { kind: 'badRecord', expected: 'zeros after the last record', found: 'other bytes' } as const;
+    const stale = {
+      kind: 'badRecord',
+      expected: 'zeros after the last record',
+      found: 'other bytes',
+    } as const;
     const { kind, expected, found } = damage ?? stale;
     throw new WalError(kind, path, offset, expected, found);
   }

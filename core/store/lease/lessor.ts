@@ -345,7 +345,8 @@ export class Lessor implements LeaseAttachments {
 
   /** For audits: describes an inconsistency in the expiry heaps, or returns null. */
   findInconsistency(): string | null {
-    if (this.expiries.size !== (this.primary ? this.leases.size : 0)) return 'the expiry heap does not have exactly one entry per lease';
+    if (this.expiries.size !== (this.primary ? this.leases.size : 0))
+      return 'the expiry heap does not have exactly one entry per lease';
     return this.expiries.isInOrder && this.dueCheckpoints.isInOrder
       ? null
       : 'the lease expiry or checkpoint heap is out of order';

@@ -12,7 +12,12 @@ import { ProtobufReader } from '../../base/protobuf.ts';
 import type { BugSwitches } from '../../bugs.ts';
 import { pairCacheBytesMax } from '../../limits.ts';
 import type { Failpoint } from '../../ports.ts';
-import type { Backend, BatchTx, BackendReader, ReadView as BackendView } from '../../storage/backend/backend.ts';
+import type {
+  Backend,
+  BatchTx,
+  BackendReader,
+  ReadView as BackendView,
+} from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 import {
   decodeKeyValue,

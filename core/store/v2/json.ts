@@ -292,7 +292,11 @@ export class JsonCursor {
   }
 
   fail(expected: string): V2SnapshotError {
-    return new V2SnapshotError(this.where === '' ? 'top level' : this.where, expected, describeValue(this.value));
+    return new V2SnapshotError(
+      this.where === '' ? 'top level' : this.where,
+      expected,
+      describeValue(this.value),
+    );
   }
 
   field(name: string): JsonCursor {

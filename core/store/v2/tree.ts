@@ -144,7 +144,10 @@ export class Keyspace {
     const path = this.expiries().first();
     if (path === null) return null;
     const node = this.tree.find(path);
-    assert(!isLookupFailure(node) && node.expireNs !== null, 'a node in the expiry queue must be in the tree');
+    assert(
+      !isLookupFailure(node) && node.expireNs !== null,
+      'a node in the expiry queue must be in the tree',
+    );
     return node.expireNs > cutoffNs ? null : node;
   }
 

@@ -161,9 +161,7 @@ export class WatchableStore implements WatchHost {
 
   /** For audits: describes an inconsistency in the watcher range trees, or returns null. */
   findInconsistency(): string | null {
-    return this.synced.isInOrder && this.unsynced.isInOrder
-      ? null
-      : 'a watcher range tree is inconsistent';
+    return this.synced.isInOrder && this.unsynced.isInOrder ? null : 'a watcher range tree is inconsistent';
   }
 
   // --- callbacks from the key-value store

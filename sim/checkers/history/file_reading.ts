@@ -87,7 +87,12 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     this.add(process, called, this.timeIn(line), outcome);
   }
 
-  private add(process: number, called: PendingCall<Input>, time: number | null, outcome: Outcome<Output>): void {
+  private add(
+    process: number,
+    called: PendingCall<Input>,
+    time: number | null,
+    outcome: Outcome<Output>,
+  ): void {
     this.operations.push({
       id: called.id,
       process,

@@ -90,7 +90,12 @@ class Events {
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
     // This error is the watch's observation, so it counts as a result.
     const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
-    this.pairing.respond(line, processNumber, kind, isSeen ? { status: 'ok', output: watchWentBack } : outcome);
+    this.pairing.respond(
+      line,
+      processNumber,
+      kind,
+      isSeen ? { status: 'ok', output: watchWentBack } : outcome,
+    );
   }
 
   /** Returns null for a process that is not a client and only logs `:info` events, such as a nemesis. */
@@ -215,7 +220,11 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
   let isRepeated = false;
   const read = (found: Edn, line: number): void => {
     const map: ReadonlyMap<string, Edn> = found instanceof Map ? found : new Map<string, Edn>();
-    const [process = null, type, index] = [map.get(':process'), keywordOf(map.get(':type')), map.get(':index')];
+    const [process = null, type, index] = [
+      map.get(':process'),
+      keywordOf(map.get(':type')),
+      map.get(':index'),
+    ];
     if (keywordOf(process) === 'nemesis') return;
     // Elle's examples omit `:f :txn`.
     const kind = kindOf(keywordOf(map.get(':f')) ?? 'txn');
@@ -267,7 +276,11 @@ const workloads: readonly Workload[] = [
     models: ['multi-register'],
     matches: (all) => hasStep(/^[rw]$/)(all) && (writesAgain(all) || all[0]?.input.key !== undefined),
   },
-  { verbs: ['read', 'write'], models: ['long-fork', isolation, 'multi-register'], matches: hasStep(/^[rw]$/) },
+  {
+    verbs: ['read', 'write'],
+    models: ['long-fork', isolation, 'multi-register'],
+    matches: hasStep(/^[rw]$/),
+  },
   { verbs: ['add', 'read', 'write'], models: ['sequential'], matches: isOfParts },
   { verbs: ['read', 'write'], models: ['comments'], matches: isOfAll },
   { verbs: ['read'], models: ['bank'], matches: isOfAccounts },
@@ -524,7 +537,9 @@ function registerOutput({ kind }: KvInput, seen: Edn, mayHaveVersions: boolean):
   // A cas result [old new] is not a [version value] pair.
   const isReported = typeof version === 'number' && (kind === 'put' || isVector(rest));
   const revisionField = isReported ? { revision: version } : {};
-  return kind === 'compareAndSwap' ? { kind, succeeded: true, ...revisionField } : { kind: 'put', ...revisionField };
+  return kind === 'compareAndSwap'
+    ? { kind, succeeded: true, ...revisionField }
+    : { kind: 'put', ...revisionField };
 }
 
 // --- initial values
@@ -554,7 +569,12 @@ class InitialValues {
   private of(key: string): ZeroEvidence {
     const known = this.objects.get(key);
     if (known !== undefined) return known;
-    const early: ZeroEvidence = { seen: null, firstObserverNs: Infinity, writtenNs: Infinity, settledNs: Infinity };
+    const early: ZeroEvidence = {
+      seen: null,
+      firstObserverNs: Infinity,
+      writtenNs: Infinity,
+      settledNs: Infinity,
+    };
     this.objects.set(key, early);
     return early;
   }

@@ -154,7 +154,9 @@ export function undecided(report: LinearizabilityReport, why: StructuredMessage)
 }
 
 /** Uses the model's fast path where it applies, and the general search otherwise. */
-function checkerFor<State, Input, Output>(model: Model<State, Input, Output>): PartitionChecker<Input, Output> {
+function checkerFor<State, Input, Output>(
+  model: Model<State, Input, Output>,
+): PartitionChecker<Input, Output> {
   const search = searchByModel(model);
   return (operations, budget) => model.fast?.(operations, budget) ?? search(operations, budget);
 }

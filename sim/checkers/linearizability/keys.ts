@@ -78,7 +78,10 @@ export function checkLinearizability(
  * Fast path for histories in which each value is written once. Returns null if a search or an explanation is
  * needed.
  */
-function checkWithoutSearch(history: readonly KvOperation[], options: CheckOptions): LinearizabilityReport | null {
+function checkWithoutSearch(
+  history: readonly KvOperation[],
+  options: CheckOptions,
+): LinearizabilityReport | null {
   const registers = beginsWithRepeats(history) ? null : registersOf(history);
   if (registers === null) return null;
   let count = 0;

@@ -181,9 +181,13 @@ class Search<State, Input, Output> {
         "no total order that respects each process\'s own order explains every response",
       ),
       details: [
-        msg('history/longest-order', 'The longest valid order has {operations}. None of these can come next:', {
-          operations: counted(furthest.placed, 'operation'),
-        }),
+        msg(
+          'history/longest-order',
+          'The longest valid order has {operations}. None of these can come next:',
+          {
+            operations: counted(furthest.placed, 'operation'),
+          },
+        ),
         ...lines,
       ],
       operations: stuck.map(({ operation }) => operation.id),

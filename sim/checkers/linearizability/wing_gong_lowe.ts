@@ -247,7 +247,9 @@ class Search<State, Input, Output> {
 }
 
 /** Returns a checker that runs the generic search, ignoring the model's fast path. */
-export function searchByModel<State, Input, Output>(model: Model<State, Input, Output>): PartitionChecker<Input, Output> {
+export function searchByModel<State, Input, Output>(
+  model: Model<State, Input, Output>,
+): PartitionChecker<Input, Output> {
   const full = fullModel(model);
   return (operations, budget) => {
     const candidates = operations.map((operation): Candidate<Input, Output> => ({

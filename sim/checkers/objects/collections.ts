@@ -3,7 +3,13 @@
  * it cannot decide, and the generic search takes over. The tests check that both agree.
  */
 import { type Call, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
-import { dataText, isOpen, type PartitionChecker, Meter, type SearchResult } from '../linearizability/model.ts';
+import {
+  dataText,
+  isOpen,
+  type PartitionChecker,
+  Meter,
+  type SearchResult,
+} from '../linearizability/model.ts';
 import { checkQueue, type QueueOperation } from './queues.ts';
 
 type FastCheck = PartitionChecker<Call, unknown, SearchResult | null>;
@@ -154,7 +160,8 @@ function isRightlyNested(
   const stays = all.filter(({ pushReturn, popCall }) => pushReturn < popCall);
   stays.sort((a, b) => a.pushReturn - b.pushReturn);
   const full = splitAtEmpty(stays).map((group) => [group[0]?.pushReturn ?? 0, lastPop(group)] as const);
-  if (emptyPops.some(({ call, end }) => full.some(([from, until]) => from < call && end < until))) return false;
+  if (emptyPops.some(({ call, end }) => full.some(([from, until]) => from < call && end < until)))
+    return false;
   let steps = 0;
   for (const left = [stays]; left.length > 0;) {
     for (const group of splitAtEmpty(left.pop() as StackValue[])) {

@@ -133,7 +133,10 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
   const senders = new Map(sent.map((each) => [partitionKeyOf(each.key, each.value), each.operation]));
   const lost = sent.filter(
     ({ operation, key, value, offset }) =>
-      isOk(operation) && offset >= 0 && offset <= (highest.get(key) ?? -1) && !seen.has(partitionKeyOf(key, value)),
+      isOk(operation) &&
+      offset >= 0 &&
+      offset <= (highest.get(key) ?? -1) &&
+      !seen.has(partitionKeyOf(key, value)),
   );
   const foreign = polled.flatMap(({ operation, key, value }): TallyViolation[] => {
     const sender = senders.get(partitionKeyOf(key, value));
@@ -165,11 +168,15 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
   return [
     ...lost.map(({ operation, key, value }): TallyViolation => ({
       text: (context) =>
-        msg('log/lost-value', '{operation}: no consumer ever got {value} of {key}, though later messages were seen', {
-          ...context,
-          value,
-          key,
-        }),
+        msg(
+          'log/lost-value',
+          '{operation}: no consumer ever got {value} of {key}, though later messages were seen',
+          {
+            ...context,
+            value,
+            key,
+          },
+        ),
       operations: [operation],
     })),
     ...foreign,

@@ -7,7 +7,11 @@
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Call, ObjectOperation } from '../history/operation.ts';
-import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from '../linearizability/check.ts';
+import {
+  type CheckOptions,
+  checkAgainstModel,
+  type LinearizabilityReport,
+} from '../linearizability/check.ts';
 import { anyOf, dataText, impossible, type Model } from '../linearizability/model.ts';
 import { Condition, noValue, type Register, RegisterTable } from '../linearizability/register.ts';
 import { checkRegister } from '../linearizability/register_search.ts';
@@ -172,7 +176,9 @@ export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): Obje
       }
       // A reentrant acquire may be the first to report the token.
       const isRight = reported === null || (fence === null ? reported >= highest : reported === fence);
-      return isRight ? { ...next, fence: reported ?? fence, highest: Math.max(highest, reported ?? 0) } : impossible;
+      return isRight
+        ? { ...next, fence: reported ?? fence, highest: Math.max(highest, reported ?? 0) }
+        : impossible;
     },
     describeState: ({ holder, holds }) =>
       holds === 0

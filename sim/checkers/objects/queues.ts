@@ -10,7 +10,11 @@
  */
 import type { Fields } from '../history/file_reading.ts';
 import type { Operation } from '../history/operation.ts';
-import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from '../linearizability/check.ts';
+import {
+  type CheckOptions,
+  checkAgainstModel,
+  type LinearizabilityReport,
+} from '../linearizability/check.ts';
 import { impossible, type Model } from '../linearizability/model.ts';
 import {
   withSourceLines,
@@ -39,7 +43,9 @@ const queueForm: RecipeForm = {
         if (!isPutAgain(operations))
           return formReport(withSourceLines(checkQueue(operations, drained), { items: operations, lines }));
         const equal = operations.map((each) => ({ ...each, priority: 0 }));
-        return reportFromSearch(searchPriorityQueue(equal, drained, { ...budget, describe: formatQueueOperation }));
+        return reportFromSearch(
+          searchPriorityQueue(equal, drained, { ...budget, describe: formatQueueOperation }),
+        );
       },
     };
   },
@@ -310,7 +316,10 @@ function freeMoments(
   return free;
 }
 
-function nothingLost(operations: readonly QueueOperation[], gone: UnseenItems): RecipeViolation<'nothing lost'>[] {
+function nothingLost(
+  operations: readonly QueueOperation[],
+  gone: UnseenItems,
+): RecipeViolation<'nothing lost'>[] {
   const left = gone.left(Infinity, Infinity);
   if (left === null) return [];
   const summary = msg('queue/item-lost', '{value} was put and never taken', {

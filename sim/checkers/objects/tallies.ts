@@ -24,7 +24,9 @@ export interface TallyViolation {
 
 export interface Tally extends Property {
   /** Returns a message with the reason if the history cannot be checked. */
-  readonly findViolations: (history: readonly ObjectOperation[]) => readonly TallyViolation[] | StructuredMessage;
+  readonly findViolations: (
+    history: readonly ObjectOperation[],
+  ) => readonly TallyViolation[] | StructuredMessage;
   /** True if the check depends on real-time order. Without a common clock it cannot report a violation. */
   readonly needsRealTime?: boolean;
 }
@@ -85,7 +87,8 @@ function takenBy(take: ObjectOperation): readonly unknown[] {
 
 const totalQueueTally: Tally = {
   id: 'object/total-queue',
-  guarantee: 'Every enqueued item is eventually dequeued, at least as often as it was enqueued, and no other item is.',
+  guarantee:
+    'Every enqueued item is eventually dequeued, at least as often as it was enqueued, and no other item is.',
   findViolations: (history) => {
     const requested = new Set<string>();
     const taken = new Map<string, number>();
@@ -100,7 +103,9 @@ const totalQueueTally: Tally = {
       return left <= 0;
     });
     const foreign = takes.filter((take) => takenBy(take).some((value) => !requested.has(dataText(value))));
-    const hasUnknownDrain = history.some(({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown');
+    const hasUnknownDrain = history.some(
+      ({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown',
+    );
     if (hasUnknownDrain && lost.length > 0 && foreign.length === 0)
       return msg('object/drain-unknown', 'a drain got no response');
     return [
@@ -109,7 +114,8 @@ const totalQueueTally: Tally = {
         operations: [put],
       })),
       ...foreign.map((take): TallyViolation => ({
-        text: (context) => msg('object/unexpected-item', '{operation}, took an item that was never enqueued', context),
+        text: (context) =>
+          msg('object/unexpected-item', '{operation}, took an item that was never enqueued', context),
         operations: [take],
       })),
     ];

@@ -412,11 +412,13 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
             }),
     });
     return (kind & process) === 0
-      ? msg('isolation/real-time-edge', '{returned} {called} was called ({time})', { returned,
+      ? msg('isolation/real-time-edge', '{returned} {called} was called ({time})', {
+          returned,
           called,
           time: time(to.callNs),
         })
-      : msg('isolation/process-edge', '{returned} {called} ({time})', { returned,
+      : msg('isolation/process-edge', '{returned} {called} ({time})', {
+          returned,
           called,
           time: time(to.callNs),
         });
@@ -479,7 +481,10 @@ function stepsOf({ outcome, input }: Transaction): readonly Step[] {
 /** The maximum number of steps, or of transactions, to list in a message. */
 const listedMax = 12;
 
-function truncateList(all: readonly StructuredMessage[], unit: 'step' | 'transaction'): readonly StructuredMessage[] {
+function truncateList(
+  all: readonly StructuredMessage[],
+  unit: 'step' | 'transaction',
+): readonly StructuredMessage[] {
   if (all.length <= listedMax) return all;
   const count = groupedCount(all.length - listedMax);
   const rest = {

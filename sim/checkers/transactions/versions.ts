@@ -183,7 +183,11 @@ export class Versions {
     return key;
   }
 
-  private collectWrite(key: Key, { writer, value, step }: Written & { step: number }, own: TransactionKeyState): void {
+  private collectWrite(
+    key: Key,
+    { writer, value, step }: Written & { step: number },
+    own: TransactionKeyState,
+  ): void {
     const write = { writer, value, step, isIntermediate: false };
     const other = key.writes.get(value);
     const isVoid = (at: number): boolean => this.graph.transactions[at]?.outcome.status === 'fail';
@@ -200,7 +204,13 @@ export class Versions {
     own.writes.push(write);
   }
 
-  private collectRead(key: Key, reader: number, step: number, value: Read['value'], own: TransactionKeyState): void {
+  private collectRead(
+    key: Key,
+    reader: number,
+    step: number,
+    value: Read['value'],
+    own: TransactionKeyState,
+  ): void {
     const isExternal = own.writes.length === 0;
     const read: Read = { reader, step, value, isExternal, writes: own.writes };
     if ((own.read !== null || !isExternal) && !agrees(key, value, own)) {
@@ -353,7 +363,8 @@ export class Versions {
         own = this.checkFork(key, read, longest as Read);
       }
       const length = lengthOf(read.value);
-      if (read.writes.length > 0) this.checkFutureRead(key, read, (value) => (own.get(value) ?? length) < length);
+      if (read.writes.length > 0)
+        this.checkFutureRead(key, read, (value) => (own.get(value) ?? length) < length);
     }
     this.checkDirtyUpdates(order);
     return order;
@@ -856,7 +867,11 @@ function isPrefix(value: Value | readonly Value[], elements: readonly Value[]): 
 }
 
 /** Whether a read is consistent with its own transaction's earlier reads and writes. */
-function agrees({ isList }: Key, value: Value | readonly Value[], { read, writes }: TransactionKeyState): boolean {
+function agrees(
+  { isList }: Key,
+  value: Value | readonly Value[],
+  { read, writes }: TransactionKeyState,
+): boolean {
   const own = writes.map((write) => write.value);
   if (isList !== true) return value === (own.at(-1) ?? read?.value ?? null);
   const list = (value ?? []) as readonly Value[];

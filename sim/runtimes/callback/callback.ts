@@ -157,7 +157,9 @@ function callbackRuntime<Running extends Program>(
         wallMs: () => Number(host.wallNs() / BigInt(nsPerMs)),
         after(ms, then) {
           if (!Number.isFinite(ms) || ms < 0)
-            throw new ProgramError(`after: expected a non-negative number of milliseconds, got ${String(ms)}`);
+            throw new ProgramError(
+              `after: expected a non-negative number of milliseconds, got ${String(ms)}`,
+            );
           host.setTimer(ms * nsPerMs, then);
         },
         send: (to, message) =>
@@ -169,7 +171,9 @@ function callbackRuntime<Running extends Program>(
         show(newStatus) {
           status = { ...newStatus };
           host.setStatus(
-            newStatus.leader === undefined ? newStatus : { ...newStatus, leader: group[newStatus.leader - 1] ?? 0 },
+            newStatus.leader === undefined
+              ? newStatus
+              : { ...newStatus, leader: group[newStatus.leader - 1] ?? 0 },
           );
         },
       });

@@ -32,7 +32,9 @@ export interface Files {
 function bytesOf(content: Uint8Array | string): Uint8Array {
   if (typeof content === 'string') return toBytes(fromText(content));
   if (ArrayBuffer.isView(content)) return content;
-  throw new ProgramError(`expected a string or bytes as file contents, got a value of type ${typeof content}`);
+  throw new ProgramError(
+    `expected a string or bytes as file contents, got a value of type ${typeof content}`,
+  );
 }
 
 function checkName(method: string, path: unknown): void {

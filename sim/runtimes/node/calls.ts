@@ -227,7 +227,10 @@ function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): v
     'grpc-message'?: string;
   }): void => {
     if (code !== undefined)
-      end?.(code === '0' ? 'ok' : indefiniteCodes.has(code) ? 'unknown' : 'fail', message.replaceAll('%20', ' '));
+      end?.(
+        code === '0' ? 'ok' : indefiniteCodes.has(code) ? 'unknown' : 'fail',
+        message.replaceAll('%20', ' '),
+      );
   };
   stream
     .on('response', onStatus)

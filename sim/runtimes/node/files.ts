@@ -64,6 +64,9 @@ export class Mounts implements LowerLayer {
 
   /** Replaces the real paths in a string with simulated paths. */
   hideRealPaths(text: string): string {
-    return [...this.folders].reduce((now, [mountPoint, folder]) => now.replaceAll(folder + sep, `${mountPoint}/`), text);
+    return [...this.folders].reduce(
+      (now, [mountPoint, folder]) => now.replaceAll(folder + sep, `${mountPoint}/`),
+      text,
+    );
   }
 }

@@ -219,7 +219,12 @@ class Modules {
       isBuiltin(name) ? this.builtin(name) : this.module(this.resolve(name, file), parent).exports;
     const resolve = (name: string): string =>
       isBuiltin(name) ? name : mounts.simulatedPathOf(this.resolve(name, file));
-    return Object.assign(require, { resolve, cache, extensions: {}, main: cache[mounts.simulatedPathOf(program)] });
+    return Object.assign(require, {
+      resolve,
+      cache,
+      extensions: {},
+      main: cache[mounts.simulatedPathOf(program)],
+    });
   }
 
   private metaOf(file: string): object {
@@ -348,7 +353,11 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
   return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
 }
 
-function populateProcessApi(process: NodeProcess, modules: Modules, { program, args, env }: ProgramOptions): void {
+function populateProcessApi(
+  process: NodeProcess,
+  modules: Modules,
+  { program, args, env }: ProgramOptions,
+): void {
   const { api, spec } = process;
   const pid = 1000 * spec.machine + spec.incarnation;
   const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
@@ -551,7 +560,9 @@ export class SharedGlobals {
 
   /** Removes the added globals. Returns a function that restores them and the settings. */
   private save(): () => void {
-    const names = Object.keys(realm).filter((name) => !this.initialNames.has(name) && !isolatedGlobals.has(name));
+    const names = Object.keys(realm).filter(
+      (name) => !this.initialNames.has(name) && !isolatedGlobals.has(name),
+    );
     const added = names.map((name) => [name, realm[name]] as const);
     const stacks = {
       stackTraceLimit: Error.stackTraceLimit,

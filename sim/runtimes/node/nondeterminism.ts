@@ -14,7 +14,15 @@ import os from 'node:os';
 import { promisify } from 'node:util';
 import v8 from 'node:v8';
 import zlib from 'node:zlib';
-import { type Callback, current, currentOrNone, awaitRealWork, formatCallSite, replace, markActivity } from './process.ts';
+import {
+  type Callback,
+  current,
+  currentOrNone,
+  awaitRealWork,
+  formatCallSite,
+  replace,
+  markActivity,
+} from './process.ts';
 import { unseededWarning } from './protocol.ts';
 import { addressOf } from '../../world/dns.ts';
 

@@ -229,7 +229,10 @@ export class NodeProcess {
       const before = this.activeHandles.size;
       this.attempt(() => this.api.emit('exit', code));
       if (this.activeHandles.size > before)
-        this.system.send.log('warning', "an 'exit' handler started a timer or a call, which will never complete");
+        this.system.send.log(
+          'warning',
+          "an 'exit' handler started a timer or a call, which will never complete",
+        );
     }
     // An 'exit' handler may have changed it, also to a string.
     const exitCode: unknown = this.api.exitCode;
@@ -308,7 +311,10 @@ export function awaitRealWork<Result>(work: Promise<Result>): Promise<Result> {
  * Runs each yielded turn until the event loop is idle, then takes the next. `onTurn` is the heartbeat
  * callback.
  */
-export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: typeof sendHeartbeat): Promise<Result> {
+export function takeTurns<Result>(
+  turns: Generator<Turn, Result>,
+  onTurn: typeof sendHeartbeat,
+): Promise<Result> {
   sendHeartbeat = onTurn;
   return new Promise((resolve, reject) => {
     let idleCount = 0;

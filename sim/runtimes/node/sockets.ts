@@ -458,7 +458,10 @@ function namesIn(protocols: Buffer | undefined): string[] {
   return protocols?.toString('latin1').match(/[ -~]+/g) ?? [];
 }
 
-function negotiateProtocol(server: readonly string[], client: readonly string[] | null | undefined): string | false {
+function negotiateProtocol(
+  server: readonly string[],
+  client: readonly string[] | null | undefined,
+): string | false {
   return server.find((name) => client?.includes(name) ?? true) ?? false;
 }
 
@@ -473,7 +476,9 @@ function connectSecurely(...args: unknown[]): net.Socket {
   if (options.timeout !== undefined && options.timeout > 0) socket.setTimeout(options.timeout);
   if (options.socket === undefined || options.socket === null) socket.connect(options);
   const done = (end: Connection): void => {
-    Object.assign(socket, { alpnProtocol: negotiateProtocol(end.peerProtocols ?? ['http/1.1', 'h2'], offered) });
+    Object.assign(socket, {
+      alpnProtocol: negotiateProtocol(end.peerProtocols ?? ['http/1.1', 'h2'], offered),
+    });
     state.process.later(() => socket.emit('secureConnect'), 0);
   };
   state.whenOpen(done, (error) => socket.destroy(error));

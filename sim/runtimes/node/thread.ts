@@ -100,7 +100,10 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       return signal(process, 'SIGTERM');
     case 'killAfterGrace':
       process.system.send.outlivedGrace(
-        [...process.activeHandles].map(({ what, createdAt: made }) => ({ what, ...(made && locationOf(made)) })),
+        [...process.activeHandles].map(({ what, createdAt: made }) => ({
+          what,
+          ...(made && locationOf(made)),
+        })),
       );
       return signal(process, 'SIGKILL');
   }
@@ -113,7 +116,9 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   Object.assign(globalThis, {
     __detcdIsStuck: () =>
       channel.fail(
-        Object.assign(new Error(`${currentOrNone()?.name ?? 'a program'}${formatCallSite()}`), { name: 'Stuck' }),
+        Object.assign(new Error(`${currentOrNone()?.name ?? 'a program'}${formatCallSite()}`), {
+          name: 'Stuck',
+        }),
       ),
   });
   installDeterministicApis();

@@ -92,7 +92,9 @@ function generate(
 ): { readonly bytes: Uint8Array; readonly read: ClientRequest | null } {
   const isHostile = random.chance(options.hostilePercent ?? 0, 100);
   for (;;) {
-    const bytes = new MessageGenerator(random, options, isHostile).message(everyRpc[kind].request as AnySchema);
+    const bytes = new MessageGenerator(random, options, isHostile).message(
+      everyRpc[kind].request as AnySchema,
+    );
     const read = isHostile || kind === 'watch' || kind === 'snapshot' ? null : decodeRequest(kind, bytes);
     if (read === null || validateRequest(read) === null) return { bytes, read };
   }
@@ -279,7 +281,10 @@ class MessageGenerator {
         writer.byteString(number, this.byteString(nameIn(schema), field.name));
         return;
       case 'enum':
-        writer.uint64(number, target >= 0 && !this.drawEdgeCase() ? BigInt(target) : this.enumNumber(type.names));
+        writer.uint64(
+          number,
+          target >= 0 && !this.drawEdgeCase() ? BigInt(target) : this.enumNumber(type.names),
+        );
         return;
       case 'bool':
         writer.bool(number, this.random.chance(1, 4));
@@ -372,8 +377,12 @@ export function anyV2Request(random: RandomStream, options: AnyRequestOptions = 
       : BigInt(random.below((options.revision ?? 1) + 2));
   const text = (): ByteString => random.pick(drawEdgeCase() ? edgeCaseBytes : texts('', '1', '2'));
   const maybe = (): boolean => random.chance(1, 3);
-  const levels = drawEdgeCase() ? random.pick([0, 100, options.sizeMax ?? usualSizeMax]) : random.between(1, 3);
-  const names = Array.from({ length: levels }, () => random.pick(drawEdgeCase() ? edgeCaseBytes : keys.slice(0, 3)));
+  const levels = drawEdgeCase()
+    ? random.pick([0, 100, options.sizeMax ?? usualSizeMax])
+    : random.between(1, 3);
+  const names = Array.from({ length: levels }, () =>
+    random.pick(drawEdgeCase() ? edgeCaseBytes : keys.slice(0, 3)),
+  );
   return makeV2Request({
     method: random.pick(texts('PUT', 'PUT', 'POST', 'DELETE', 'QGET')),
     path: `/1${cleanPath(`/${names.join('/')}` as ByteString)}` as ByteString,

@@ -53,7 +53,11 @@ export const auditGuarantees = {
   },
 } as const satisfies Record<string, Property>;
 
-type ReportViolation = (invariant: 'audited', description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (
+  invariant: 'audited',
+  description: StructuredMessage,
+  members: readonly number[],
+) => void;
 
 /** A member's state as a list of strings, one per lease, user, role or alarm. */
 type Inventory = readonly string[];
@@ -78,7 +82,11 @@ export class Audit {
   /** By member id: the index of the entry that removed it. A removed id is never reused. */
   private readonly removedAt = new Map<bigint, number>();
 
-  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<'audited', number>) {
+  constructor(
+    nameOf: (member: number) => string,
+    report: ReportViolation,
+    checkCounts: Record<'audited', number>,
+  ) {
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -326,7 +334,10 @@ type MemberEntry = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
  * Returns the members after a change. The change is ignored if it would leave no voter, too many learners, or
  * a duplicate id or URL (etcd: ValidateConfigurationChange).
  */
-function applyChange(before: readonly MemberEntry[], { type, nodeId: id, context }: ConfChange): readonly MemberEntry[] {
+function applyChange(
+  before: readonly MemberEntry[],
+  { type, nodeId: id, context }: ConfChange,
+): readonly MemberEntry[] {
   const known = before.find((each) => each.id === id);
   const others = before.filter((each) => each !== known);
   if (type === ConfChangeType.removeNode) return others.some(({ isLearner }) => !isLearner) ? others : before;
@@ -364,17 +375,25 @@ function findDanglingReference(
   return stale === undefined
     ? null
     : (context) =>
-        msg('audit/stale-token', 'on {member}, a token of {username} is still valid after the password changed', {
-          ...context,
-          username: stale.username,
-        });
+        msg(
+          'audit/stale-token',
+          'on {member}, a token of {username} is still valid after the password changed',
+          {
+            ...context,
+            username: stale.username,
+          },
+        );
 }
 
 function findGuessableTokens(tokens: readonly TokenHolder[]): PendingMessage<'member'> | null {
   const secrets = new Set(tokens.map(({ secret }) => secret));
   return secrets.size < tokens.length
     ? (context) =>
-        msg('audit/guessable-tokens', 'on {member}, two tokens differ only in their log index, so they are guessable', context)
+        msg(
+          'audit/guessable-tokens',
+          'on {member}, two tokens differ only in their log index, so they are guessable',
+          context,
+        )
     : null;
 }
 
@@ -521,11 +540,15 @@ function findLogProblem(disk: Disk): MessageField | null {
     try {
       const { hardState } = readLog(disk, walDirectory, [segment], null, new NodeIdTable()).replay;
       if (hardState.term < before.term || hardState.commit < before.commit)
-        return msg('audit/missing-hard-state', '{segment} lacks the hard state with term {term} and commit index {commit}', {
-          segment: formatSegmentName(segment),
-          term: before.term,
-          commit: before.commit,
-        });
+        return msg(
+          'audit/missing-hard-state',
+          '{segment} lacks the hard state with term {term} and commit index {commit}',
+          {
+            segment: formatSegmentName(segment),
+            term: before.term,
+            commit: before.commit,
+          },
+        );
       before = hardState;
     } catch (error) {
       if (!isStorageError(error)) throw error;

@@ -238,8 +238,11 @@ export class CallRecorder implements ClientObserver {
   /** When the client library last refreshed its token. Infinity during a refresh. */
   private signedInNs = -Infinity;
   /** The lease renewal whose response is being handled. */
-  private renewed: { readonly open: PendingCall; readonly keeper: KeeperId; readonly ttlSeconds: number } | null =
-    null;
+  private renewed: {
+    readonly open: PendingCall;
+    readonly keeper: KeeperId;
+    readonly ttlSeconds: number;
+  } | null = null;
 
   /** `number` is the client's number in the run, and `process` its logical process in the history. */
   constructor(world: World, history: CallHistory, number: number, process: number) {

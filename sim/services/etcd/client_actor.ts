@@ -227,7 +227,10 @@ export class ClientActor implements ClientPorts {
   private runScript(first: Wait | null): void {
     let wait = first;
     for (let steps = 0; wait !== null; steps++) {
-      assert(steps < immediateResultsMax, 'a script made too many calls without waiting: is it in an endless loop?');
+      assert(
+        steps < immediateResultsMax,
+        'a script made too many calls without waiting: is it in an endless loop?',
+      );
       this.wait++;
       this.hasRequested ||= !isSleep(wait);
       if (isSleep(wait) || isUntil(wait)) {
@@ -496,7 +499,10 @@ export class ClientActor implements ClientPorts {
   private renewed(attempt: RequestId, { ID, TTL }: LeaseKeepAliveResponse): void {
     const requestedNs = this.renewals.get(attempt) ?? -Infinity;
     this.renewals.delete(attempt);
-    const guaranteedUntilNs = Math.max(this.guaranteedUntilNs.get(ID) ?? -Infinity, requestedNs + TTL * nsPerSecond);
+    const guaranteedUntilNs = Math.max(
+      this.guaranteedUntilNs.get(ID) ?? -Infinity,
+      requestedNs + TTL * nsPerSecond,
+    );
     this.guaranteedUntilNs.set(ID, guaranteedUntilNs);
     const { ordering } = this.world.invariants;
     const { client, recorder } = this.process;

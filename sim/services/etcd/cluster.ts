@@ -95,7 +95,11 @@ export class Cluster implements Endpoint {
     // The last trace event is the one that caused the violation.
     const cause = trace.length - 1;
     for (const violation of invariants.violations.slice(this.violations.length)) {
-      const event = this.world.shared.addEvent('violation', invariantGuarantees[violation.invariant].id, cause);
+      const event = this.world.shared.addEvent(
+        'violation',
+        invariantGuarantees[violation.invariant].id,
+        cause,
+      );
       this.violations.push({ ...violation, atNs: trace.nowNs, event });
       if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }
@@ -143,7 +147,8 @@ export class Cluster implements Endpoint {
       if (!this.faultContext.copies.postponesStart(target, b)) this.process(target).boot(b);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
-    else if (kind === Ev.peerResponse) this.deliverPeerResponse(target, a, b, payload as PeerResponseEnvelope);
+    else if (kind === Ev.peerResponse)
+      this.deliverPeerResponse(target, a, b, payload as PeerResponseEnvelope);
     else if (kind === Ev.stream) this.deliverFrame(target, payload as StreamEnvelope);
     else if (kind === Ev.corrupted) this.transport.corruption.arrive(target, a, b, payload as DamagedFrame);
     else if (kind === Ev.snapshotSent) this.process(target).snapshotSent(a, b, payload as boolean);
@@ -199,7 +204,8 @@ export class Cluster implements Endpoint {
     envelope: PeerResponseEnvelope,
   ): void {
     const process = this.process(to);
-    if (!process.defer(Ev.peerResponse, row, incarnation, envelope)) process.peerResponse(envelope, incarnation);
+    if (!process.defer(Ev.peerResponse, row, incarnation, envelope))
+      process.peerResponse(envelope, incarnation);
   }
 
   private deliverFrame(to: number, envelope: StreamEnvelope): void {

@@ -90,7 +90,12 @@ export class ClusterFaultContext implements EtcdFaultContext {
     return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
   }
 
-  private send(via: number, request: ClientRequest, cause: number, call = this.world.admin.allocate()): number {
+  private send(
+    via: number,
+    request: ClientRequest,
+    cause: number,
+    call = this.world.admin.allocate(),
+  ): number {
     const envelope = {
       client: adminEndpoint,
       call: requestId(call),
@@ -311,7 +316,9 @@ class LogCopies implements DiskPolicy {
   private isLost(member: number): boolean {
     const { isUp, booting } = this.process(member);
     if (isUp || booting || !this.wasHit(member)) return false;
-    return !this.hasOwnDisk(member) || this.atlas.faultsOf(member).some((kind) => !transientFaults.includes(kind));
+    return (
+      !this.hasOwnDisk(member) || this.atlas.faultsOf(member).some((kind) => !transientFaults.includes(kind))
+    );
   }
 
   /** Whether a fault has taken effect during the member's current damage episode. */

@@ -201,8 +201,11 @@ export class Invariants {
 
   constructor(members: number, nameOf: (member: number) => string) {
     this.nameOf = nameOf;
-    const report = (invariant: InvariantName, description: StructuredMessage, about: readonly number[]): void =>
-      this.violate(invariant, description, about);
+    const report = (
+      invariant: InvariantName,
+      description: StructuredMessage,
+      about: readonly number[],
+    ): void => this.violate(invariant, description, about);
     this.logs = new DurableLogs(members);
     this.elections = new ElectionInvariants(nameOf, report, this.checkCounts);
     this.local = new LocalInvariants(members, nameOf, report, this.checkCounts);
@@ -373,10 +376,14 @@ export class Invariants {
     if (known !== hash) {
       this.violate(
         'stateMachineSafety',
-        msg('raft/applied-entry-differs', '{member} applied a different entry at index {index} than the first member that applied that index', {
-          member: this.nameOf(member),
-          index,
-        }),
+        msg(
+          'raft/applied-entry-differs',
+          '{member} applied a different entry at index {index} than the first member that applied that index',
+          {
+            member: this.nameOf(member),
+            index,
+          },
+        ),
         [member],
       );
     } else if (this.appliedDigests[index] !== digest) {
@@ -489,7 +496,8 @@ export class Invariants {
         ),
       );
     }
-    if (isDurable || consistentIndex < acknowledged.consistentIndex) acknowledged.consistentIndex = consistentIndex;
+    if (isDurable || consistentIndex < acknowledged.consistentIndex)
+      acknowledged.consistentIndex = consistentIndex;
     const known = this.appliedDigests[consistentIndex];
     if (known === undefined || known === digest) return;
     this.violate(
@@ -559,7 +567,9 @@ export interface MemberGauges {
 }
 
 /** The limits that the member was started with. A run's knobs can make them smaller than etcd's defaults. */
-type QueueLimits = Readonly<Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>>;
+type QueueLimits = Readonly<
+  Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>
+>;
 
 /** A hash of everything that is readable at a revision, given a compaction revision. */
 interface RevisionHash {
@@ -599,7 +609,11 @@ const resources = {
   inflightSnapshots: msg('limit/inflight-snapshots', 'snapshots in flight'),
 };
 
-type ReportViolation = (invariant: LocalInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (
+  invariant: LocalInvariant,
+  description: StructuredMessage,
+  members: readonly number[],
+) => void;
 
 /**
  * Checks that a member's queues stay within their limits, its consistent index is valid and its revisions

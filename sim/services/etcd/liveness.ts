@@ -60,7 +60,9 @@ class ProgressExplainer {
       );
     });
     const clients = cluster.clients.flatMap(({ endpoint }) => {
-      const unreachableMembers = cluster.members.filter((member) => this.describeLinkFault(endpoint, member) !== null);
+      const unreachableMembers = cluster.members.filter(
+        (member) => this.describeLinkFault(endpoint, member) !== null,
+      );
       const name = cluster.world.shared.nameOf(endpoint);
       return unreachableMembers.length === 0
         ? []
@@ -185,8 +187,7 @@ class ProgressExplainer {
 
   private describeFollower({ number: follower, member }: MemberProcess): StructuredMessage {
     const leader = member?.leader ?? 0;
-    if (leader === 0)
-      return msg('waiting/no-leader', 'knows no leader and waits for its election timeout');
+    if (leader === 0) return msg('waiting/no-leader', 'knows no leader and waits for its election timeout');
     const { member: led } = this.process(leader);
     const gone = this.describeUnavailability(this.process(leader));
     if (gone !== null)
@@ -259,10 +260,10 @@ class ProgressExplainer {
     const process = this.process(voter);
     const away = this.describeUnavailability(process);
     if (away !== null) return away;
-    const linkFault = this.describeLinkFault(requester, voter) ?? this.describeLinkFault(voter, requester); if (linkFault !== null) return msg('waiting/unreachable', 'cannot respond: {reason}', { reason: linkFault });
-    return process.disk.stalled
-      ? msg('waiting/cannot-sync', 'cannot respond: its disk is stalled')
-      : null;
+    const linkFault = this.describeLinkFault(requester, voter) ?? this.describeLinkFault(voter, requester);
+    if (linkFault !== null)
+      return msg('waiting/unreachable', 'cannot respond: {reason}', { reason: linkFault });
+    return process.disk.stalled ? msg('waiting/cannot-sync', 'cannot respond: its disk is stalled') : null;
   }
 
   private describeLinkFault(from: number, to: number): StructuredMessage | null {
@@ -287,8 +288,7 @@ const roleDescriptions = {
   leader: (term: number) => msg('waiting/leader', 'leads term {term}', { term }),
   follower: (term: number) => msg('waiting/follower', 'follows in term {term}', { term }),
   candidate: (term: number) => msg('waiting/candidate', 'is a candidate in term {term}', { term }),
-  preCandidate: (term: number) =>
-    msg('waiting/pre-candidate', 'is a pre-candidate in term {term}', { term }),
+  preCandidate: (term: number) => msg('waiting/pre-candidate', 'is a pre-candidate in term {term}', { term }),
 } as const;
 
 function withDiskState(state: StructuredMessage, { disk, member }: MemberProcess): StructuredMessage {
@@ -316,7 +316,9 @@ function linkName(from: number, to: number): string {
 }
 
 function names(members: readonly number[]): MessageField {
-  return members.length === 0 ? msg('waiting/no-members', 'no member') : members.map((member) => `n${member}`);
+  return members.length === 0
+    ? msg('waiting/no-members', 'no member')
+    : members.map((member) => `n${member}`);
 }
 
 // --- deadlines
@@ -377,7 +379,11 @@ const livenessRules: readonly LivenessRule[] = [
         ? []
         : [
             (context) =>
-              msg('liveness/no-leader', 'for {seconds} s, there has been no leader although a quorum is healthy', context),
+              msg(
+                'liveness/no-leader',
+                'for {seconds} s, there has been no leader although a quorum is healthy',
+                context,
+              ),
           ],
   },
   {
@@ -433,10 +439,14 @@ const livenessRules: readonly LivenessRule[] = [
         .map(
           ({ number }) =>
             (context) =>
-              msg('liveness/name-unpublished', 'for {seconds} s, {member} has not published its name to the cluster', {
-                ...context,
-                member: `n${number}`,
-              }),
+              msg(
+                'liveness/name-unpublished',
+                'for {seconds} s, {member} has not published its name to the cluster',
+                {
+                  ...context,
+                  member: `n${number}`,
+                },
+              ),
         ),
   },
   // Raft sends nothing between followers. Without link heartbeats they would reject every membership change
@@ -533,7 +543,9 @@ const livenessRules: readonly LivenessRule[] = [
     withinMs: 500,
     pending: ({ leaders, healthy, cluster }) =>
       leaders
-        .filter((leader) => healthy.includes(leader) && (leader.member?.configuration?.voters.length ?? 0) > 1)
+        .filter(
+          (leader) => healthy.includes(leader) && (leader.member?.configuration?.voters.length ?? 0) > 1,
+        )
         .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + pollIntervalNs)
         .map(
           ({ number, heartbeatSentNs }) =>
@@ -701,7 +713,10 @@ function unrevoked({ leaders, healthy }: ClusterHealth, fromNs: number): Overdue
  * Whether a request must get a prompt response. Exempt are requests that wait for other work (a compaction, a
  * leadership transfer, the revoke of an expired lease) and membership changes, which can be dropped.
  */
-function isPrompt(request: ClientRequest, { leaders: [leader], authChangedNs, cluster }: ClusterHealth): boolean {
+function isPrompt(
+  request: ClientRequest,
+  { leaders: [leader], authChangedNs, cluster }: ClusterHealth,
+): boolean {
   // Authentication starts over after every change of users or roles.
   if (request.kind === 'authenticate') return authChangedNs < cluster.world.scheduler.nowNs;
   if (request.kind === 'lease_keep_alive' && leader !== undefined) {
@@ -976,7 +991,8 @@ class MaintenanceChecker {
       const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
       this.appliedIndexes[number] = member.appliedIndex;
       for (const { waitsMs, pendingWork } of maintenance) {
-        const describe = pendingWork(process, hasApplied); if (describe === null) continue;
+        const describe = pendingWork(process, hasApplied);
+        if (describe === null) continue;
         const withinMs = waitsMs(config) + maintenanceGraceMs;
         const description = describe({ seconds: withinMs / 1000, member: `n${number}` });
         const key = `${incarnation} ${obligationKey(description)}`;
@@ -1079,7 +1095,9 @@ class ClusterHealth {
     return this.healthy.filter(({ number, member }) => {
       const leader = this.leaders.find((each) => each.number === member?.leader);
       if (leader === undefined || member === null || !this.healthy.includes(leader)) return false;
-      return this.areConnected(number, leader.number) && member.commitIndex < (leader.member?.commitIndex ?? 0);
+      return (
+        this.areConnected(number, leader.number) && member.commitIndex < (leader.member?.commitIndex ?? 0)
+      );
     });
   }
 }

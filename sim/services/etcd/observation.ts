@@ -498,7 +498,12 @@ export class Observation implements MemberObserver {
     if (!testedOccurrences.includes(count)) return;
     // The replaced tail is only in the page cache, so the crash must keep it.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
-    this.bootAfterPowerLoss(member, crashPoints[action], mode, this.world.random.fork(`rehearsal/${kind}/${count}`));
+    this.bootAfterPowerLoss(
+      member,
+      crashPoints[action],
+      mode,
+      this.world.random.fork(`rehearsal/${kind}/${count}`),
+    );
   }
 
   /**
@@ -634,7 +639,8 @@ export class Observation implements MemberObserver {
   ): void {
     const { seen, process, world, configuration } = this;
     world.trace.add(kindRole, process.number, process.cause, roleNames.indexOf(role), term, leader);
-    if (role !== seen.role && (role === 'candidate' || role === 'preCandidate')) this.onCampaign(member, term);
+    if (role !== seen.role && (role === 'candidate' || role === 'preCandidate'))
+      this.onCampaign(member, term);
     const isCampaigning = role === 'candidate' || role === 'leader';
     if (isCampaigning) world.facts.becameCandidate(process.number, term);
     if (seen.role === 'leader' && role !== 'leader') world.facts.stepDowns++;
@@ -669,7 +675,10 @@ const logUses = {
 type BootResult = RecoveredState & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
 
 /** Boots a member on this disk. Returns the recovered state, or the error message. */
-function startOn(ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>, config: MemberConfig): BootResult | string {
+function startOn(
+  ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>,
+  config: MemberConfig,
+): BootResult | string {
   const plain = { ...config, failpoint: noFailpoint, forceNewCluster: false };
   try {
     const backend = new ConsistentIndex();

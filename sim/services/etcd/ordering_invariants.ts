@@ -127,7 +127,11 @@ export const orderingGuarantees = {
 } as const satisfies Record<string, Property>;
 
 type OrderingInvariant = keyof typeof orderingGuarantees;
-type ReportViolation = (invariant: OrderingInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (
+  invariant: OrderingInvariant,
+  description: StructuredMessage,
+  members: readonly number[],
+) => void;
 
 /**
  * How long a follower must stay loyal to its leader. The election timeout is ten ticks of 100 ms, less one
@@ -201,7 +205,11 @@ export class OrderingInvariants {
   private newestLeader = 0;
   private electedNs = 0;
 
-  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<OrderingInvariant, number>) {
+  constructor(
+    nameOf: (member: number) => string,
+    report: ReportViolation,
+    checkCounts: Record<OrderingInvariant, number>,
+  ) {
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -283,11 +291,15 @@ export class OrderingInvariants {
       if (acknowledged[to] === index - 1 && (sent[to] ?? 0) < index)
         this.report(
           'liveness',
-          msg('raft/entry-withheld', '{leader} did not send entry {index} to {to}, which has all earlier entries', {
-            leader: this.nameOf(leader),
-            index,
-            to: this.nameOf(to),
-          }),
+          msg(
+            'raft/entry-withheld',
+            '{leader} did not send entry {index} to {to}, which has all earlier entries',
+            {
+              leader: this.nameOf(leader),
+              index,
+              to: this.nameOf(to),
+            },
+          ),
           [leader],
         );
   }
@@ -297,10 +309,14 @@ export class OrderingInvariants {
     if (target !== leader && target !== transferee)
       this.report(
         'liveness',
-        msg('raft/transfer-not-started', '{leader} accepted a leadership transfer to {target}, but did not start it', {
-          leader: this.nameOf(leader),
-          target: this.nameOf(target),
-        }),
+        msg(
+          'raft/transfer-not-started',
+          '{leader} accepted a leadership transfer to {target}, but did not start it',
+          {
+            leader: this.nameOf(leader),
+            target: this.nameOf(target),
+          },
+        ),
         [leader],
       );
   }
@@ -311,11 +327,15 @@ export class OrderingInvariants {
     if ((this.leaderStateOf(leader, term).acknowledged[to] ?? 0) < index)
       this.report(
         'leaderStability',
-        msg('raft/transfer-to-lagging-member', '{leader} transfers leadership to {to}, which lacks entry {index}', {
-          leader: this.nameOf(leader),
-          to: this.nameOf(to),
-          index,
-        }),
+        msg(
+          'raft/transfer-to-lagging-member',
+          '{leader} transfers leadership to {to}, which lacks entry {index}',
+          {
+            leader: this.nameOf(leader),
+            to: this.nameOf(to),
+            index,
+          },
+        ),
         [leader],
       );
   }
@@ -438,7 +458,12 @@ export class OrderingInvariants {
    * Checks a crash recovery test. `found` is the state recovered from a copy of the disk after a power loss,
    * or the boot error.
    */
-  onCrashRecoveryTest(member: number, did: StructuredMessage, expected: RecoveredState, found: RecoveredState | string): void {
+  onCrashRecoveryTest(
+    member: number,
+    did: StructuredMessage,
+    expected: RecoveredState,
+    found: RecoveredState | string,
+  ): void {
     this.checkCounts.bootableDisk++;
     const report = (what: PendingMessage<'member' | 'action'>): void => {
       const description = what({ member: this.nameOf(member), action: did });
@@ -716,7 +741,12 @@ export class OrderingInvariants {
   }
 
   /** Checks that what a script reads from a watch is the next response that the client received for it. */
-  onWatchRead(client: number, watch: number, response: WatchUpdate | null, expected: WatchUpdate | null): void {
+  onWatchRead(
+    client: number,
+    watch: number,
+    response: WatchUpdate | null,
+    expected: WatchUpdate | null,
+  ): void {
     this.checkCounts.watchDelivery++;
     if (responseKey(response) === responseKey(expected)) return;
     const [given, next] = [sendText(response), sendText(expected)];
@@ -848,7 +878,8 @@ export class OrderingInvariants {
    * change meanwhile.
    */
   onReadConfirmed(leader: number, term: number, to: number, context: ByteString, voters: Voters): void {
-    const { reads, heartbeatAcks } = this.leaderStateOf(leader, term); const at = reads.findIndex((read) => read.from === to && read.context === context);
+    const { reads, heartbeatAcks } = this.leaderStateOf(leader, term);
+    const at = reads.findIndex((read) => read.from === to && read.context === context);
     const [confirmed] = at < 0 ? [] : reads.splice(at, 1);
     if (confirmed === undefined) return;
     this.checkCounts.confirmedReads++;

@@ -46,7 +46,13 @@ import { type DiskObserver, VirtualMachine } from '../../run/machine.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../../world/disk/disk.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type ResponseContext, TrackedTokens, requiredRejection, PeerActivity, likeWatch } from './response_invariants.ts';
+import {
+  type ResponseContext,
+  TrackedTokens,
+  requiredRejection,
+  PeerActivity,
+  likeWatch,
+} from './response_invariants.ts';
 import type { TokenHolder } from './backend_invariants.ts';
 import { ArmedFailpoints } from './failpoints.ts';
 import { inSnapshot } from './invariants.ts';
@@ -343,7 +349,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       ordering.onUpToDate(this.number, from, term);
     // A pre-vote for a term that has already begun cannot depose the leader.
     if (type === MessageType.preVote)
-      ordering.onPreVoteRequest(this.number, from, term, term > member.term ? this.leaderSilenceNs() : Infinity);
+      ordering.onPreVoteRequest(
+        this.number,
+        from,
+        term,
+        term > member.term ? this.leaderSilenceNs() : Infinity,
+      );
   }
 
   /**
@@ -448,7 +459,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { request, token = emptyByteString } = envelope;
     const at = this.serves ? this.responseContext() : null;
     const due =
-      at === null ? null : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
+      at === null
+        ? null
+        : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
     // A request with a token may be waiting for the token's entry instead.
@@ -681,7 +694,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /** Reports a successful response to the invariants. */
-  private observeSuccess({ envelope, arrivedNs, committedIndex }: OpenRequest, response: ClientResponse): void {
+  private observeSuccess(
+    { envelope, arrivedNs, committedIndex }: OpenRequest,
+    response: ClientResponse,
+  ): void {
     const { ordering } = this.world.invariants;
     const { appliedIndex, term } = this.requireMember();
     if (isLinearizable(envelope.request)) ordering.onRead(this.number, appliedIndex, committedIndex);
@@ -855,7 +871,12 @@ function isLog(path: string): boolean {
   );
 }
 
-function logWatch(world: World, member: number, done: SyncsDone, onRename: DiskObserver['onRename']): DiskObserver {
+function logWatch(
+  world: World,
+  member: number,
+  done: SyncsDone,
+  onRename: DiskObserver['onRename'],
+): DiskObserver {
   const { logs } = world.invariants;
   return {
     watches: isLog,

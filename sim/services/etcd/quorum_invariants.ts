@@ -45,7 +45,11 @@ export const healthGuarantees = {
 type QuorumInvariant = keyof typeof quorumGuarantees | keyof typeof healthGuarantees;
 
 /** Reports a violation. */
-type ReportViolation = (invariant: QuorumInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (
+  invariant: QuorumInvariant,
+  description: StructuredMessage,
+  members: readonly number[],
+) => void;
 
 export interface KnownMember {
   readonly id: number;
@@ -255,7 +259,11 @@ export class ElectionInvariants {
   /** By removed member: the index of the change that removed it. */
   private readonly removedAt = new Map<number, number>();
 
-  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<QuorumInvariant, number>) {
+  constructor(
+    nameOf: (member: number) => string,
+    report: ReportViolation,
+    checkCounts: Record<QuorumInvariant, number>,
+  ) {
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -361,7 +369,11 @@ export class HealthInvariants {
   /** The membership after each change, as seen by the first member to apply it, oldest first. */
   private readonly memberships: Membership[] = [];
 
-  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<QuorumInvariant, number>) {
+  constructor(
+    nameOf: (member: number) => string,
+    report: ReportViolation,
+    checkCounts: Record<QuorumInvariant, number>,
+  ) {
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -381,11 +393,10 @@ export class HealthInvariants {
     if (faultsHit > 0) return;
     this.report(
       'healthyDisk',
-      msg(
-        'storage/failed-on-healthy-disk',
-        '{member} failed, although its disk had no fault: {reason}',
-        { member: this.nameOf(member), reason },
-      ),
+      msg('storage/failed-on-healthy-disk', '{member} failed, although its disk had no fault: {reason}', {
+        member: this.nameOf(member),
+        reason,
+      }),
       [member],
     );
   }

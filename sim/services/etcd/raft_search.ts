@@ -144,7 +144,8 @@ class Exploration {
 
 function pathOf(last: PathNode): string[] {
   const path: string[] = [];
-  for (let pathNode: PathNode | null = last; pathNode !== null; pathNode = pathNode.from) path.push(pathNode.action.text);
+  for (let pathNode: PathNode | null = last; pathNode !== null; pathNode = pathNode.from)
+    path.push(pathNode.action.text);
   return path.reverse();
 }
 

@@ -146,9 +146,13 @@ function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResu
   cluster.injector.applyUnrecorded({ kind: 'partition', from: healthy, to: others });
   cluster.injector.applyUnrecorded({ kind: 'partition', from: others, to: healthy });
   const names = quorum.map((member) => `n${member}`);
-  const when = msg('progress/quorum-only', 'with the quorum {quorum} healthy and the other members partitioned from it', {
-    quorum: names,
-  });
+  const when = msg(
+    'progress/quorum-only',
+    'with the quorum {quorum} healthy and the other members partitioned from it',
+    {
+      quorum: names,
+    },
+  );
   if (workloadContinues) return probeWithReads(cluster, quorum, when);
   waitForPendingCalls(cluster);
   const progress = probeWithClient(cluster, [], when);
@@ -159,7 +163,11 @@ function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResu
  * Checks that one of these members serves a linearizable read, which requires a leader with a quorum. A write
  * is not used because it could disturb the running workload.
  */
-function probeWithReads(cluster: Cluster, quorum: readonly number[], when: StructuredMessage): ProgressResult | null {
+function probeWithReads(
+  cluster: Cluster,
+  quorum: readonly number[],
+  when: StructuredMessage,
+): ProgressResult | null {
   const { admin, scheduler } = cluster.world;
   const calls: number[] = [];
   const succeeded = (): boolean => calls.some((call) => admin.resultOf(call) === 'ok');
@@ -296,9 +304,7 @@ export function drawQuorum(cluster: Cluster): readonly number[] | null {
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
   const { atlas } = faultContext.copies;
-  const whole = voters.filter(
-    (voter) => atlas.harmAt(voter) === null && !faultContext.copies.isWiped(voter),
-  );
+  const whole = voters.filter((voter) => atlas.harmAt(voter) === null && !faultContext.copies.isWiped(voter));
   if (atlas.exceeded || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);
@@ -348,13 +354,17 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
     const watches = member.state?.watches;
     const count = watches === undefined ? 0 : watches.unsyncedCount + watches.victimCount;
     if (count > 0)
-      return msg('convergence/lagging-watchers', '{watchers} of {member} did not catch up to the latest revision', {
-        member: `n${number}`,
-        watchers:
-          count === 1
-            ? msg('convergence/one-watcher', 'a watcher')
-            : msg('convergence/watchers', '{count} watchers', { count }),
-      });
+      return msg(
+        'convergence/lagging-watchers',
+        '{watchers} of {member} did not catch up to the latest revision',
+        {
+          member: `n${number}`,
+          watchers:
+            count === 1
+              ? msg('convergence/one-watcher', 'a watcher')
+              : msg('convergence/watchers', '{count} watchers', { count }),
+        },
+      );
   }
   return null;
 }
@@ -388,18 +398,20 @@ const watchPollMs = 100;
 function silentWatch(cluster: Cluster): StructuredMessage | null {
   const { scheduler } = cluster.world;
   const silent = (): RecordedWatch | undefined =>
-    cluster.clients.flatMap(({ openWatches }) => openWatches).find((watch) => missingRevision(cluster, watch) > 0);
+    cluster.clients
+      .flatMap(({ openWatches }) => openWatches)
+      .find((watch) => missingRevision(cluster, watch) > 0);
   whileWatchersCatchUp(cluster, (untilNs) => {
     while (scheduler.nowNs < untilNs && silent() !== undefined)
       cluster.run(scheduler.nowNs + watchPollMs * nsPerMs);
   });
   const watch = silent();
   if (watch === undefined) return null;
-  return msg(
-    'convergence/silent-watch',
-    'watch {watch} of {client} never received revision {revision}',
-    { watch: watch.id, client: watch.client ?? null, revision: missingRevision(cluster, watch) },
-  );
+  return msg('convergence/silent-watch', 'watch {watch} of {client} never received revision {revision}', {
+    watch: watch.id,
+    client: watch.client ?? null,
+    revision: missingRevision(cluster, watch),
+  });
 }
 
 /** Returns the last revision with an event that the watch should have received but has not, or 0. */
@@ -417,11 +429,15 @@ function missingRevision(cluster: Cluster, { request, responses }: RecordedWatch
   const from = firstKeyOf(request);
   const { range_end, filters = [] } = request;
   let missing = 0;
-  store.visitChanges(Math.max(received + 1, store.compactRevision, 1), store.currentRevision + 1, (change) => {
-    const isWanted = !filters.includes(change.tombstone ? 'NODELETE' : 'NOPUT');
-    if (isWanted && inRange(change.kv.key, from, range_end)) missing = change.revision.main;
-    return true;
-  });
+  store.visitChanges(
+    Math.max(received + 1, store.compactRevision, 1),
+    store.currentRevision + 1,
+    (change) => {
+      const isWanted = !filters.includes(change.tombstone ? 'NODELETE' : 'NOPUT');
+      if (isWanted && inRange(change.kv.key, from, range_end)) missing = change.revision.main;
+      return true;
+    },
+  );
   return missing;
 }
 

@@ -37,7 +37,8 @@ function timesText(count: number): StructuredMessage {
 
 function invariantChecks(cluster: Cluster): CheckResult[] {
   const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
-  return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {    if (checkCounts[key] + broken[key] + brokenAsExpected[key] === 0)
+  return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {
+    if (checkCounts[key] + broken[key] + brokenAsExpected[key] === 0)
       return { ...invariantGuarantees[key], status: 'not exercised' };
     const status = broken[key] > 0 ? 'violated' : brokenAsExpected[key] > 0 ? 'not guaranteed' : 'passed';
     const count = broken[key] > 0 ? broken[key] : brokenAsExpected[key];
@@ -98,7 +99,10 @@ function statusOf(
   detail?: StructuredMessage,
 ): Pick<CheckResult, 'status' | 'detail'> {
   if (!checked)
-    return { status: 'unknown', detail: msg('check/skipped', 'not checked: an invariant was violated earlier') };
+    return {
+      status: 'unknown',
+      detail: msg('check/skipped', 'not checked: an invariant was violated earlier'),
+    };
   if (problem === null) return { status: 'passed', ...(detail && { detail }) };
   return exceeded
     ? { status: 'not guaranteed', detail: problem }

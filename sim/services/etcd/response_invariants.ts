@@ -62,7 +62,11 @@ type ResponseInvariant = keyof typeof responseGuarantees;
 /** Describes how a client mishandled one call. */
 export type CallProblem = PendingMessage<'client' | 'operation'>;
 
-type ReportViolation = (invariant: ResponseInvariant, description: StructuredMessage, members: readonly number[]) => void;
+type ReportViolation = (
+  invariant: ResponseInvariant,
+  description: StructuredMessage,
+  members: readonly number[],
+) => void;
 
 /** A member's state at the time of a response. */
 export interface ResponseContext {
@@ -157,7 +161,8 @@ const reasons = new Map<ErrorResponse, Reason>([
   // After a fault ends, each link is probed within about a second.
   [
     errors.unhealthy,
-    (at) => at.stableForNs < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
+    (at) =>
+      at.stableForNs < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
   ],
   [errors.learnerNotReady, (at, request) => mayBeForwarded(at, request) || promotesLaggard(at, request)],
   [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
@@ -177,7 +182,11 @@ const reasons = new Map<ErrorResponse, Reason>([
  * Returns the error with which the member must reject this request now, or null if it may accept it. Another
  * justified error is also allowed. `isSigned` is whether the request has a client's token.
  */
-export function requiredRejection(at: ResponseContext, request: ClientRequest, isSigned: boolean): ErrorResponse | null {
+export function requiredRejection(
+  at: ResponseContext,
+  request: ClientRequest,
+  isSigned: boolean,
+): ErrorResponse | null {
   const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
   const { alarms, auth } = at.state;
   // A request with a token may wait for the token's entry, even if auth appears to be off. Alarms are checked
@@ -197,7 +206,10 @@ const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.dupl
  * Returns the error that an active alarm requires. Writes get their response when they are applied, so the
  * current alarms count. As in etcd 3.4, puts in nested txns are not inspected.
  */
-function rejectionByAlarm({ state: { alarms } }: ResponseContext, request: ClientRequest): ErrorResponse | null {
+function rejectionByAlarm(
+  { state: { alarms } }: ResponseContext,
+  request: ClientRequest,
+): ErrorResponse | null {
   if (alarms.count === 0) return null;
   const done = request.kind === 'txn' ? [...request.txn.success, ...request.txn.failure] : [request];
   const grows = done.some(({ kind }) => kind === 'put' || kind === 'lease_grant');
@@ -262,7 +274,8 @@ function costsQuorum({ member, state }: ResponseContext, request: ClientRequest)
  * active ones for a quorum.
  */
 function lacksPeers({ state, config, peerActivity }: ResponseContext, request: ClientRequest): boolean {
-  if (peerActivity === null || (request.kind !== 'member_add' && request.kind !== 'member_remove')) return false;
+  if (peerActivity === null || (request.kind !== 'member_add' && request.kind !== 'member_remove'))
+    return false;
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   const active = voters.filter(({ id }) => id === config.id || !peerActivity.isSilent(id));
   if (request.kind === 'member_add') return active.length < voters.length;
@@ -321,7 +334,11 @@ export class ResponseInvariants {
   private readonly report: ReportViolation;
   private readonly checkCounts: Record<ResponseInvariant, number>;
 
-  constructor(nameOf: (member: number) => string, report: ReportViolation, checkCounts: Record<ResponseInvariant, number>) {
+  constructor(
+    nameOf: (member: number) => string,
+    report: ReportViolation,
+    checkCounts: Record<ResponseInvariant, number>,
+  ) {
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -434,7 +451,12 @@ export class ResponseInvariants {
       // At least one and a half election timeouts (etcd: minTTL).
       const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
       const expected = Math.max(request.lease_grant.TTL, leastSeconds);
-      this.compareReported(config.id, msg('status/ttl', 'time to live'), `${response.lease_grant.TTL}`, `${expected}`);
+      this.compareReported(
+        config.id,
+        msg('status/ttl', 'time to live'),
+        `${response.lease_grant.TTL}`,
+        `${expected}`,
+      );
     }
   }
 
@@ -479,7 +501,10 @@ export class ResponseInvariants {
    * Checks the handling of a watch progress request. The member may stay silent only if a watcher lags or
    * starts in the future, or if responses are queued.
    */
-  onProgressRequest({ state: { watches, store, auth }, config }: ResponseContext, hasResponded: boolean): void {
+  onProgressRequest(
+    { state: { watches, store, auth }, config }: ResponseContext,
+    hasResponded: boolean,
+  ): void {
     // With auth enabled, the request may be waiting for its token.
     if (hasResponded || auth.enabled) return;
     const lags = [...watches.watchers()].some(
@@ -696,7 +721,8 @@ export class TrackedTokens extends SimpleTokens {
         password: this.host.passwordOf(username),
         secret: grant.simpleToken,
         usedNs,
-      }); return result;
+      });
+    return result;
   }
 
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {

@@ -173,14 +173,23 @@ export class Transport {
       incarnation,
     };
     const { to, type } = message;
-    const bytes = world.network.isBandwidthLimited(from, to) ? encodeMessage(message).length + database.length : 0;
+    const bytes = world.network.isBandwidthLimited(from, to)
+      ? encodeMessage(message).length + database.length
+      : 0;
     const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
     if (passage.corrupt && passage.fate === 'deliver') {
       this.sendDamaged(passage.deliverNs, { kind: Ev.snapshot, to, sendEvent, from, payload: envelope });
     } else if (passage.fate === 'deliver') {
       world.scheduler.schedule(passage.deliverNs, Ev.snapshot, to, sendEvent, from, envelope);
     } else if (passage.fate === 'hold') {
-      const held: HeldItem = { kind: Ev.snapshot, trafficClass: type, to, sendEvent, from, payload: envelope };
+      const held: HeldItem = {
+        kind: Ev.snapshot,
+        trafficClass: type,
+        to,
+        sendEvent,
+        from,
+        payload: envelope,
+      };
       this.hold(held);
     } else {
       this.drop(to, sendEvent, from, type, passage.reason);

@@ -154,7 +154,10 @@ export class TriggeredFaults {
     this.random = nemesis.random;
     this.begin = begin;
     const streams = new Map(
-      triggeredFaults.map((each) => [each, each.stream === undefined ? this.random : this.random.fork(each.stream)]),
+      triggeredFaults.map((each) => [
+        each,
+        each.stream === undefined ? this.random : this.random.fork(each.stream),
+      ]),
     );
     this.waiting = [...streams]
       .filter(
@@ -433,7 +436,11 @@ function* dropResponses(nemesis: EtcdNemesis, member: number): Script {
  * stickiness prevents its election.
  */
 function* partitionIdleFollower(nemesis: EtcdNemesis, member: number): Script {
-  const [clients, { members }, [follower]] = [nemesis.clientEndpoints, nemesis, nemesis.some(1, nemesis.followers())];
+  const [clients, { members }, [follower]] = [
+    nemesis.clientEndpoints,
+    nemesis,
+    nemesis.some(1, nemesis.followers()),
+  ];
   if (nemesis.leader() !== member || follower === undefined || clients.length === 0) return;
   nemesis.partitionOneWay(clients, members);
   yield* nemesis.sleep(50);

@@ -64,7 +64,12 @@ export class V2Calls {
     const { world } = this;
     const callNs = world.scheduler.nowNs;
     const id = ++this.last;
-    world.shared.addClientNote(client, v2Topics.requested, { id, input, callNs, callSequence: ++this.sequence });
+    world.shared.addClientNote(client, v2Topics.requested, {
+      id,
+      input,
+      callNs,
+      callSequence: ++this.sequence,
+    });
     if (!this.sender(member, id, storeRequest(input, callNs)))
       return this.record(client, id, { status: 'fail' });
     yield* until(() => this.responses.has(id), world.knob('clientTimeoutMs'));
@@ -217,7 +222,14 @@ export class V2Watches {
       makeV2Request({ method, path, wait: true, recursive, stream, since: BigInt(waitIndex) }),
     );
     if (found === null || found.kind === 'event') return { status: 'fail' };
-    const requested = { id: ++this.last, key, recursive, stream, waitIndex, callNs: this.world.scheduler.nowNs };
+    const requested = {
+      id: ++this.last,
+      key,
+      recursive,
+      stream,
+      waitIndex,
+      callNs: this.world.scheduler.nowNs,
+    };
     if (found.kind === 'error') {
       const { code, index } = found.error;
       this.note(client, 'requested', { ...requested, etcdIndex: index, refused: code });

@@ -604,7 +604,10 @@ export class Namespace {
 
   /** Copies the tree. `copyNode` must come from `nodeCopier`. */
   clone(copyNode: CopyNode): Namespace {
-    const copy = new Namespace(); copy.root = copyNode(this.root) as VirtualDirectory; copy.pending = this.pending.map((change) => copyChange(change, copyNode)); return copy;
+    const copy = new Namespace();
+    copy.root = copyNode(this.root) as VirtualDirectory;
+    copy.pending = this.pending.map((change) => copyChange(change, copyNode));
+    return copy;
   }
 }
 

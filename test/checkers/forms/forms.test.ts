@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { HistoryFormatError } from '../../../sim/checkers/history/file_reading.ts';
-import { type HistoryCheckResult, checkParsedHistory, parseRecorded, recipeNames } from '../../../sim/api/history_file.ts';
+import {
+  type HistoryCheckResult,
+  checkParsedHistory,
+  parseRecorded,
+  recipeNames,
+} from '../../../sim/api/history_file.ts';
 
 interface Case {
   readonly head: Record<string, unknown> & { readonly recipe: string };

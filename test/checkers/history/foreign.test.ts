@@ -71,8 +71,10 @@ describe("reports of etcd's robustness suite", () => {
   const check = (line: string, watch = ''): string => {
     const operations = joinClients([first, parseRobustnessOperations(line)]);
     const watches = parseRobustnessWatches(watch, 'client-2');
-    return checkParsedHistory({ form: "etcd's robustness report", history: { operations, watches } }, { stepsMax })
-      .verdict;
+    return checkParsedHistory(
+      { form: "etcd's robustness report", history: { operations, watches } },
+      { stepsMax },
+    ).verdict;
   };
 
   it('may show the effect of a write without a response, but not a value that was never written', () => {

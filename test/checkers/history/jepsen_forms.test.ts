@@ -3,7 +3,9 @@ import { visitEdn } from '../../../sim/checkers/history/edn.ts';
 import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 
 const check = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
-  const { form, verdict, operations } = checkParsedHistory(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
+  const { form, verdict, operations } = checkParsedHistory(parseRecorded(lines.join('\n')), {
+    stepsMax: 10_000,
+  });
   return { form, verdict, operations };
 };
 
@@ -280,7 +282,9 @@ it('processes may have names, and one that only logs :info is not a client', () 
     '{:process :a, :type :ok, :f :write, :value 1}',
     '{:process "b", :type :ok, :f :read, :value 2}',
   ];
-  const { operations, violations } = checkParsedHistory(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
+  const { operations, violations } = checkParsedHistory(parseRecorded(lines.join('\n')), {
+    stepsMax: 10_000,
+  });
   expect([operations, violations[0]?.message]).toEqual([2, expect.stringContaining('by process "b"')]);
 });
 

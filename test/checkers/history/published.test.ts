@@ -3,7 +3,11 @@
  * whole operation unless it contains `invoke`.
  */
 import { expect, it } from 'vitest';
-import { type HistoryCheckOptions, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import {
+  type HistoryCheckOptions,
+  checkParsedHistory,
+  parseRecorded,
+} from '../../../sim/api/history_file.ts';
 
 type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
 
@@ -96,7 +100,8 @@ const registers: readonly Example[] = [
 
 const event = (process: string, type: string, verb: string, value: string): string =>
   `{:process ${process}, :type :${type}, ${verb === '' ? '' : `:f :${verb}, `}:value ${value}}`;
-const verdictOf = (text: string): string => checkParsedHistory(parseRecorded(text), { stepsMax: 10_000 }).verdict;
+const verdictOf = (text: string): string =>
+  checkParsedHistory(parseRecorded(text), { stepsMax: 10_000 }).verdict;
 
 const examples = [...lists, ...registers].map(([name, isRight, ...events]) => ({ name, isRight, events }));
 

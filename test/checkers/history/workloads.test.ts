@@ -278,11 +278,17 @@ it('a register may start as nil or 0, whichever explains the reads, in agreement
       if (verb === 'read') return possible.map((each) => [each, each] as const);
       return possible.includes(old) ? [[true, next]] : [];
     },
-    inputs: (draw) => [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as RegisterCall,
+    inputs: (draw) =>
+      [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as RegisterCall,
     corrupt: ({ input }, draw) =>
       input[0] === 'read' ? { output: [null, 0, 1][draw(3)] as number | null } : { callNs: 0, returnNs: 9 },
   };
-  const line = (type: string, at: number, [verb, ...rest]: RegisterCall, value: number | boolean | null): string => {
+  const line = (
+    type: string,
+    at: number,
+    [verb, ...rest]: RegisterCall,
+    value: number | boolean | null,
+  ): string => {
     const argument = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
     return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : argument}}`;
   };

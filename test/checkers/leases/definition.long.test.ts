@@ -81,7 +81,8 @@ function canBe(left: readonly LeaseCall[], before: World, since: number): boolea
           aged(before, now).some((world) => {
             const [response, next] = responseOf(world, calls.verb, calls.from);
             return (
-              isDeepStrictEqual(response, calls.response ?? response) && canBe(left.toSpliced(at, 1), next, now)
+              isDeepStrictEqual(response, calls.response ?? response) &&
+              canBe(left.toSpliced(at, 1), next, now)
             );
           }),
         ),

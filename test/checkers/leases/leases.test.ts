@@ -141,7 +141,12 @@ describe('the expiry deadline of a lease', () => {
   });
 
   it('is postponed by a new leader', () => {
-    const leaders = [...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(2, 15, 60), renewOther(22, 2)];
+    const leaders = [
+      ...activeLeader(1, 0, 15),
+      renewOther(6, 1),
+      ...activeLeader(2, 15, 60),
+      renewOther(22, 2),
+    ];
     expect(evident([grant, ...leaders, alive(30)])).toEqual([]);
     expect(evident([grant, ...leaders, alive(40)])).toEqual(['notImmortal']);
     const restless = Array.from({ length: 12 }, (_, at) => activeLeader(at + 1, at * 5, at * 5 + 5)).flat();
@@ -151,9 +156,9 @@ describe('the expiry deadline of a lease', () => {
   it('is unknown while no leader can commit, or if responses carry no term', () => {
     const asleep = [...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 32)];
     expect(evident([grant, ...asleep, alive(31)])).toEqual([]);
-    expect(evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 40), alive(38)])).toEqual([
-      'notImmortal',
-    ]);
+    expect(
+      evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 40), alive(38)]),
+    ).toEqual(['notImmortal']);
     expect(evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), alive(40)])).toEqual([]);
     expect(evident([grant, ...activeLeader(0, 0, 60), alive(50)])).toEqual([]);
   });

@@ -196,10 +196,13 @@ describe('many clients on one register with repeated values', () => {
   it.each([
     [100, 0, 100_000],
     [20, 20, 400_000],
-  ])('are decided in few steps: %i values, %i of 1000 without a response', (values, unknownPer1000, steps) => {
-    const history = realHistory({ ...crowd, values, unknownPer1000 }, drawFrom(1));
-    expect(checkLinearizability(history, { stepsMax: steps }).verdict).toBe('linearizable');
-  });
+  ])(
+    'are decided in few steps: %i values, %i of 1000 without a response',
+    (values, unknownPer1000, steps) => {
+      const history = realHistory({ ...crowd, values, unknownPer1000 }, drawFrom(1));
+      expect(checkLinearizability(history, { stepsMax: steps }).verdict).toBe('linearizable');
+    },
+  );
 
   it('get the right verdict when the search backtracks', () => {
     for (let seed = 1; seed <= histories / 16; seed++) {

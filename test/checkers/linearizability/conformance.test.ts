@@ -41,9 +41,10 @@ describe.runIf(isAvailable)('recorded histories', () => {
           operation.outcome.status === 'ok' ||
           (isOpen(operation) && operation.input.kind !== 'get' && operation.outcome.status === 'unknown'),
       );
-      expect(searchByModel(kvModelFor(relevant))(relevant, { stepsMax }).verdict, `${file}, by the model`).toBe(
-        wanted,
-      );
+      expect(
+        searchByModel(kvModelFor(relevant))(relevant, { stepsMax }).verdict,
+        `${file}, by the model`,
+      ).toBe(wanted);
     }
   });
 

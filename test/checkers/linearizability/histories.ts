@@ -102,7 +102,9 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
             ? (pair?.value ?? null) === expected.value
             : (pair?.modRevision ?? 0) === expected.modRevision;
         if (succeeded) store.set(input.key, { value: input.value, modRevision: ++revision });
-        return hasRevisions ? { kind: 'compareAndSwap', succeeded, revision } : { kind: 'compareAndSwap', succeeded };
+        return hasRevisions
+          ? { kind: 'compareAndSwap', succeeded, revision }
+          : { kind: 'compareAndSwap', succeeded };
       }
     }
   };

@@ -56,12 +56,8 @@ describe('revisions', () => {
   it('never go back in real time, not even across keys', () => {
     const put = (): HistoryWriter => writeHistory().put(1, 'x', 'a', 0, 10, { revision: 5 });
     expect(messagesOf(put().get(2, 'y', null, 20, 30, { revision: 5 }))).toEqual([]);
-    expect(messagesOf(put().get(2, 'y', null, 20, 30, { revision: 4 }))[0]).toContain(
-      'returned revision 4',
-    );
-    expect(messagesOf(put().put(2, 'y', 'b', 20, 30, { revision: 4 }))[0]).toContain(
-      'returned revision 4',
-    );
+    expect(messagesOf(put().get(2, 'y', null, 20, 30, { revision: 4 }))[0]).toContain('returned revision 4');
+    expect(messagesOf(put().put(2, 'y', 'b', 20, 30, { revision: 4 }))[0]).toContain('returned revision 4');
   });
 
   it('grow with a write after a read', () => {

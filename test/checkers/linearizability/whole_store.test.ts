@@ -142,6 +142,11 @@ describeSensitivity<readonly EtcdOperation[], string>('the history of values tha
   check: (real) =>
     (checkWholeStore(without(real), { stepsMax: 100_000 })?.violations ?? []).map(({ id }) => id),
   mutants: {
-    'history/linearizability': [corrupt('phantom'), corrupt('lostWrite'), corrupt('staleRead'), corrupt('miscounted')],
+    'history/linearizability': [
+      corrupt('phantom'),
+      corrupt('lostWrite'),
+      corrupt('staleRead'),
+      corrupt('miscounted'),
+    ],
   },
 });

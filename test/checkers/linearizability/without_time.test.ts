@@ -50,7 +50,10 @@ it('the sequential consistency check agrees with the definition across all regis
       );
       const wanted = hasOrder(all, new Map());
       seen[`${wanted}`]++;
-      const { verdict } = checkAgainstModel(history, registerModel(), { stepsMax: 100_000, isTimeless: true });
+      const { verdict } = checkAgainstModel(history, registerModel(), {
+        stepsMax: 100_000,
+        isTimeless: true,
+      });
       expect(verdict).toBe(wanted ? 'linearizable' : 'violation');
     }),
     { numRuns },

@@ -110,9 +110,9 @@ describe('membership histories', () => {
   ])('that show %s are rejected', (_what, corrupt) => {
     fc.assert(
       fc.property(seeds, fc.nat(), (seed, pick) => {
-        expect(checkMembership(withAnomaly(realHistory(seed, 25, false, 4), pick, corrupt), options).verdict).toBe(
-          'violation',
-        );
+        expect(
+          checkMembership(withAnomaly(realHistory(seed, 25, false, 4), pick, corrupt), options).verdict,
+        ).toBe('violation');
       }),
       { numRuns: runs(2, 100) },
     );

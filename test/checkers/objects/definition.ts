@@ -35,7 +35,8 @@ export function hasOrder<State, Input, Output>(
       const rest = left.filter((other) => other !== operation);
       const expected = operation.output === undefined ? undefined : JSON.stringify(operation.output);
       return transitions(state, operation.input).some(
-        ([output, next]) => (expected === undefined || JSON.stringify(output) === expected) && extend(rest, next),
+        ([output, next]) =>
+          (expected === undefined || JSON.stringify(output) === expected) && extend(rest, next),
       );
     });
   return extend(history, initial);
@@ -44,7 +45,10 @@ export function hasOrder<State, Input, Output>(
 export interface Sample<State, Input, Output> extends Definition<State, Input, Output> {
   readonly inputs: (draw: Draw, at: number) => Input;
   /** Returns a wrong response, or a different input for an operation that returns nothing. */
-  readonly corrupt: (recorded: RecordedCall<Input, Output>, draw: Draw) => Partial<RecordedCall<Input, Output>>;
+  readonly corrupt: (
+    recorded: RecordedCall<Input, Output>,
+    draw: Draw,
+  ) => Partial<RecordedCall<Input, Output>>;
 }
 
 /** With this many choices the object may return any higher number, and the generator picks the next one. */
@@ -58,19 +62,21 @@ function smallHistory<State, Input, Output>(
 ): RecordedCall<Input, Output>[] {
   let state = initial;
   const spread = 1 + draw(6);
-  const history = Array.from({ length: 2 + draw(6) }, (_, at) => at).flatMap((at): RecordedCall<Input, Output>[] => {
-    const input = inputs(draw, at);
-    const possible = transitions(state, input);
-    if (possible.length === 0) return [];
-    const [output, next] = possible[draw(possible.length > choicesMax ? 1 : possible.length)] as readonly [
-      Output,
-      State,
-    ];
-    const isLost = draw(10) < lostPer10;
-    if (!isLost || draw(2) === 0) state = next;
-    const [callNs, returnNs] = [2 * at - draw(spread), 2 * at + draw(spread)];
-    return [{ input, output: isLost ? undefined : output, callNs, returnNs }];
-  });
+  const history = Array.from({ length: 2 + draw(6) }, (_, at) => at).flatMap(
+    (at): RecordedCall<Input, Output>[] => {
+      const input = inputs(draw, at);
+      const possible = transitions(state, input);
+      if (possible.length === 0) return [];
+      const [output, next] = possible[draw(possible.length > choicesMax ? 1 : possible.length)] as readonly [
+        Output,
+        State,
+      ];
+      const isLost = draw(10) < lostPer10;
+      if (!isLost || draw(2) === 0) state = next;
+      const [callNs, returnNs] = [2 * at - draw(spread), 2 * at + draw(spread)];
+      return [{ input, output: isLost ? undefined : output, callNs, returnNs }];
+    },
+  );
   const at = draw(2 * history.length);
   return history.map((each, i) => (i === at ? { ...each, ...corrupt(each, draw) } : each));
 }

@@ -215,7 +215,11 @@ describe('small histories get the verdict that the definition of the guarantee g
       const mutated = draw(2 * requests.length);
       const responses = requests.map((each) => (each === mutated ? draw(7) : each));
       const history = responses.map((response, at) => operationOf(at, draw(3), name, at, response));
-      return [responses, name === 'echo' ? isPrefix(responses, requests) : isUnique(responses), passes(name, history)];
+      return [
+        responses,
+        name === 'echo' ? isPrefix(responses, requests) : isUnique(responses),
+        passes(name, history),
+      ];
     });
   });
 

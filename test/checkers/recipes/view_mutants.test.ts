@@ -42,21 +42,30 @@ describeSensitivity('what observers of an election see', {
   check: ({ proclamations, seen }) => rulesOf(checkObservers(proclamations, seen)),
   mutants: {
     'leaders in order': [
-      ({ proclamations, seen }, pick) => ({ proclamations, seen: swapped(seen, 1 + 2 * (pick % ((seen.length - 1) >> 1))) }),
+      ({ proclamations, seen }, pick) => ({
+        proclamations,
+        seen: swapped(seen, 1 + 2 * (pick % ((seen.length - 1) >> 1))),
+      }),
       ({ proclamations, seen }, pick) => ({
         proclamations,
         seen: changed(seen, pick % (seen.length - 1), (each) => ({ ...each, token: 1000 })),
       }),
     ],
     'never back': [
-      ({ proclamations, seen }, pick) => ({ proclamations, seen: swapped(seen, 2 * (pick % (seen.length >> 1))) }),
+      ({ proclamations, seen }, pick) => ({
+        proclamations,
+        seen: swapped(seen, 2 * (pick % (seen.length >> 1))),
+      }),
     ],
     'no inventions': [
       ({ proclamations, seen }, pick) => ({
         proclamations,
         seen: changed(seen, pick % seen.length, (each) => ({ ...each, value: 'other' })),
       }),
-      ({ proclamations, seen }, pick) => ({ seen, proclamations: without(proclamations, pick % proclamations.length) }),
+      ({ proclamations, seen }, pick) => ({
+        seen,
+        proclamations: without(proclamations, pick % proclamations.length),
+      }),
     ],
   },
 });

@@ -63,6 +63,9 @@ function extend(
 
 /** Compares responses, ignoring a compaction's header and a grant's missing header. */
 function sameResponse(recorded: EtcdResponse, response: EtcdResponse): boolean {
-  if (recorded.kind === 'leaseGrant' && recorded.revision === undefined) return response.kind === recorded.kind;
-  return recorded.kind === response.kind && (recorded.kind === 'compact' || isDeepStrictEqual(recorded, response));
+  if (recorded.kind === 'leaseGrant' && recorded.revision === undefined)
+    return response.kind === recorded.kind;
+  return (
+    recorded.kind === response.kind && (recorded.kind === 'compact' || isDeepStrictEqual(recorded, response))
+  );
 }

@@ -27,7 +27,12 @@ const writes: EtcdRequest[] = [
  * Checks a one-client history after mutating its last response. With `lost`, the fourth operation gets no
  * response.
  */
-function verdictOf(requests: readonly EtcdRequest[], mutation: Mutation, lost = false, recorded?: EtcdResponse): string {
+function verdictOf(
+  requests: readonly EtcdRequest[],
+  mutation: Mutation,
+  lost = false,
+  recorded?: EtcdResponse,
+): string {
   const store = new TinyEtcd();
   store.past = new Map([[1, []]]);
   const operations = requests.map((input, at): EtcdOperation => {
@@ -56,7 +61,10 @@ function verdictOfRange(range: RangeRequest, inTxn: boolean, mutation: Mutation,
 function mutated(recorded: EtcdResponse, mutation: Mutation): EtcdResponse {
   if (recorded.kind === 'range') return mutation(recorded);
   if (recorded.kind !== 'txn') throw new Error(`expected a range or a txn, found a ${recorded.kind}`);
-  return { ...recorded, results: recorded.results.map((each) => (each.kind === 'range' ? mutation(each) : each)) };
+  return {
+    ...recorded,
+    results: recorded.results.map((each) => (each.kind === 'range' ? mutation(each) : each)),
+  };
 }
 
 const all = { kind: 'range', key: 'a', rangeEnd: 'z' } as const;

@@ -2,7 +2,11 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parseEdn } from '../../../sim/checkers/history/edn.ts';
 import { transactionsOf } from '../../../sim/checkers/history/jepsen.ts';
-import { type HistoryCheckOptions, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import {
+  type HistoryCheckOptions,
+  checkParsedHistory,
+  parseRecorded,
+} from '../../../sim/api/history_file.ts';
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { checkIsolation, pictureSvg } from '../../../sim/checkers/transactions/levels.ts';

@@ -37,59 +37,61 @@ function node(response: SuccessfulResponse, change: (shown: V2NodeView) => V2Nod
   return response.node === null ? response : { ...response, node: change(response.node) };
 }
 
-const mutations: readonly (readonly [string, (operation: V2Operation, response: SuccessfulResponse) => V2Response | null])[] =
+const mutations: readonly (readonly [
+  string,
+  (operation: V2Operation, response: SuccessfulResponse) => V2Response | null,
+])[] = [
   [
-    [
-      'a get shows a value that was never written',
-      ({ input }, response) =>
-        input.kind === 'get' && response.node?.value !== undefined
-          ? node(response, (shown) => ({ ...shown, value: 'other' }))
-          : null,
-    ],
-    [
-      'a get returns a wrong index',
-      ({ input }, response) =>
-        input.kind === 'get' && response.node?.dir === false
-          ? node(response, (shown) => ({ ...shown, modifiedIndex: (shown.modifiedIndex ?? 0) + 100_000 }))
-          : null,
-    ],
-    [
-      'a get misses an existing key',
-      ({ input }, response) =>
-        input.kind === 'get' && input.key !== '/' && response.node !== null ? { error: 102 } : null,
-    ],
-    [
-      'a listing leaves a child out',
-      (_operation, response) =>
-        (response.node?.nodes?.length ?? 0) > 0
-          ? node(response, (shown) => ({ ...shown, nodes: (shown.nodes ?? []).slice(1) }))
-          : null,
-    ],
-    [
-      'a change reuses an index',
-      ({ input }, response) =>
-        input.kind === 'set'
-          ? node(response, (shown) => ({ ...shown, modifiedIndex: 0, createdIndex: 0 }))
-          : null,
-    ],
-    [
-      'a change shows another node before it',
-      (_operation, response) =>
-        response.prevNode === null ? null : { ...response, prevNode: { ...response.prevNode, value: 'other' } },
-    ],
-    [
-      'a compare fails that held',
-      ({ input }) =>
-        input.kind === 'compareAndSwap' || input.kind === 'compareAndDelete' ? { error: 101 } : null,
-    ],
-    [
-      'an in-order key is not named after its index',
-      ({ input }, response) =>
-        input.kind === 'createInOrder'
-          ? node(response, (shown) => ({ ...shown, key: '/d/00000000000000000000' }))
-          : null,
-    ],
-  ];
+    'a get shows a value that was never written',
+    ({ input }, response) =>
+      input.kind === 'get' && response.node?.value !== undefined
+        ? node(response, (shown) => ({ ...shown, value: 'other' }))
+        : null,
+  ],
+  [
+    'a get returns a wrong index',
+    ({ input }, response) =>
+      input.kind === 'get' && response.node?.dir === false
+        ? node(response, (shown) => ({ ...shown, modifiedIndex: (shown.modifiedIndex ?? 0) + 100_000 }))
+        : null,
+  ],
+  [
+    'a get misses an existing key',
+    ({ input }, response) =>
+      input.kind === 'get' && input.key !== '/' && response.node !== null ? { error: 102 } : null,
+  ],
+  [
+    'a listing leaves a child out',
+    (_operation, response) =>
+      (response.node?.nodes?.length ?? 0) > 0
+        ? node(response, (shown) => ({ ...shown, nodes: (shown.nodes ?? []).slice(1) }))
+        : null,
+  ],
+  [
+    'a change reuses an index',
+    ({ input }, response) =>
+      input.kind === 'set'
+        ? node(response, (shown) => ({ ...shown, modifiedIndex: 0, createdIndex: 0 }))
+        : null,
+  ],
+  [
+    'a change shows another node before it',
+    (_operation, response) =>
+      response.prevNode === null ? null : { ...response, prevNode: { ...response.prevNode, value: 'other' } },
+  ],
+  [
+    'a compare fails that held',
+    ({ input }) =>
+      input.kind === 'compareAndSwap' || input.kind === 'compareAndDelete' ? { error: 101 } : null,
+  ],
+  [
+    'an in-order key is not named after its index',
+    ({ input }, response) =>
+      input.kind === 'createInOrder'
+        ? node(response, (shown) => ({ ...shown, key: '/d/00000000000000000000' }))
+        : null,
+  ],
+];
 
 describe('histories of the v2 store', () => {
   it('of a real store are accepted', () => {

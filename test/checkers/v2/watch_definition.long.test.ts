@@ -75,13 +75,20 @@ function possibleDeliveries(watch: V2Watch, changes: readonly Change[], isFirst 
   return timesOf(watch, change, isPast).flatMap((times) => {
     if (times === 0) return possibleDeliveries(watch, rest, isFirst);
     if (!watch.stream) return [[event]];
-    const all = possibleDeliveries(watch, rest, false).map((later) => [...upTo(times).map(() => event), ...later]);
+    const all = possibleDeliveries(watch, rest, false).map((later) => [
+      ...upTo(times).map(() => event),
+      ...later,
+    ]);
     // A stream that started in the past may stop delivering events.
     return isPast ? all.flatMap((received) => received.map((_each, at) => received.slice(0, at + 1))) : all;
   });
 }
 
-function withAnomaly(received: readonly V2WatchEvent[], changes: readonly Change[], draw: Draw): V2WatchEvent[] {
+function withAnomaly(
+  received: readonly V2WatchEvent[],
+  changes: readonly Change[],
+  draw: Draw,
+): V2WatchEvent[] {
   const { stood: _, ...any } = changes[draw(changes.length)] as Change;
   const at = draw(received.length);
   const event = received[at];

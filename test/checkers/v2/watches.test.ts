@@ -119,10 +119,16 @@ const expired = (index: number, atNs: number, prev: number): V2WatchEvent => ({
 describe('a v2 watch event', () => {
   it('must have been requested by a client before it was received', () => {
     expect(check(new HistoryBuilder().watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
-    expect(check(new HistoryBuilder().set(null, 0, 'b').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(null, 0, 'b').watch(0, 0, [received(1, 50, 'a')]))).toEqual([
+      'truthful',
+    ]);
     expect(check(new HistoryBuilder().set(null, 0, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual([]);
-    expect(check(new HistoryBuilder().set(null, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
-    expect(check(new HistoryBuilder().set(1, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual(['truthful']);
+    expect(check(new HistoryBuilder().set(null, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual([
+      'truthful',
+    ]);
+    expect(check(new HistoryBuilder().set(1, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual([
+      'truthful',
+    ]);
     // One operation explains only one event.
     const twice = [received(1, 50, 'a'), received(2, 60, 'a')];
     expect(check(new HistoryBuilder().set(null, 0, 'a').watch(0, 0, twice))).toEqual(['truthful']);

@@ -69,7 +69,8 @@ function trueWatch(store: TinyEtcd, draw: Draw): Watch {
     const events = left.splice(0, 1 + draw(3));
     const [revision, next] = [events.at(-1)?.modRevision ?? 0, left[0]?.modRevision ?? store.revision + 1];
     deliveries.push({ revision, events, fragment: next === revision });
-    if (next > revision && draw(2) === 0) deliveries.push({ revision: next - 1, events: [], fragment: false });
+    if (next > revision && draw(2) === 0)
+      deliveries.push({ revision: next - 1, events: [], fragment: false });
   }
   return { request, created, deliveries };
 }
@@ -78,12 +79,17 @@ function withAnomaly(watch: Watch, draw: Draw): Watch {
   const { deliveries } = watch;
   const at = draw(deliveries.length);
   const one = deliveries[at];
-  if (one === undefined) return { ...watch, deliveries: [{ revision: 1 + draw(4), events: [], fragment: false }] };
+  if (one === undefined)
+    return { ...watch, deliveries: [{ revision: 1 + draw(4), events: [], fragment: false }] };
   const { events } = one;
   const place = draw(events.length);
   const event = events[place];
   const instead = (change: Partial<Delivery>): Delivery[] => deliveries.with(at, { ...one, ...change });
-  const mutations = [deliveries.toSpliced(at, 1), deliveries.toSpliced(draw(deliveries.length), 0, one), deliveries.toReversed()];
+  const mutations = [
+    deliveries.toSpliced(at, 1),
+    deliveries.toSpliced(draw(deliveries.length), 0, one),
+    deliveries.toReversed(),
+  ];
   mutations.push(instead({ revision: 1 + draw(5) }), instead({ fragment: false }));
   if (event !== undefined) {
     const ofPut = [
@@ -102,7 +108,9 @@ function withAnomaly(watch: Watch, draw: Draw): Watch {
       ...ofPrevious.map((each) => ({ prevKv: each })),
     ];
     mutations.push(instead({ events: events.toSpliced(place, 1) }), instead({ events: events.toReversed() }));
-    mutations.push(...changes.map((change) => instead({ events: events.with(place, { ...event, ...change }) })));
+    mutations.push(
+      ...changes.map((change) => instead({ events: events.with(place, { ...event, ...change }) })),
+    );
   }
   return { ...watch, deliveries: mutations[draw(mutations.length)] as Delivery[] };
 }

@@ -28,7 +28,8 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl print the same output against det
           sides.map(async (side) => ({ side: side.name, output: ordered(await side.take(step)) })),
         );
         for (const { side, output } of found)
-          if (output !== expected?.output) differences.push({ side, command, output, expected: expected?.output });
+          if (output !== expected?.output)
+            differences.push({ side, command, output, expected: expected?.output });
       }
       expect(differences).toEqual([]);
     });

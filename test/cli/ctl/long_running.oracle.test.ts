@@ -4,7 +4,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { InProcessDetcd, withDetcd } from '../../serve/server/in_process_detcd.ts';
 import { runEtcdctl } from '../../serve/server/etcdctl.ts';
-import { type CommandInput, BackgroundCommand, type Program, programs, runInProcess, runWith } from './programs.ts';
+import {
+  type CommandInput,
+  BackgroundCommand,
+  type Program,
+  programs,
+  runInProcess,
+  runWith,
+} from './programs.ts';
 
 type Server = EtcdProcess | InProcessDetcd;
 
@@ -210,7 +217,11 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
         runInProcess([...dead, ...commandArgs]),
       ]);
       const errors = expected.err.split('\n').filter((line) => line.startsWith('Error'));
-      expect([commandArgs, found.status, found.err]).toEqual([commandArgs, expected.status, `${errors.join('\n')}\n`]);
+      expect([commandArgs, found.status, found.err]).toEqual([
+        commandArgs,
+        expected.status,
+        `${errors.join('\n')}\n`,
+      ]);
     }
     const [health, ours] = await Promise.all([
       runEtcdctl([both, '--command-timeout=500ms', 'endpoint', 'health']),

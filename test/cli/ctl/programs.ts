@@ -35,13 +35,20 @@ export function scriptedIo({ input = '', env = {} }: CommandInput, out: string[]
   };
 }
 
-export async function runInProcess(args: readonly string[], given: CommandInput = {}): Promise<CommandResult> {
+export async function runInProcess(
+  args: readonly string[],
+  given: CommandInput = {},
+): Promise<CommandResult> {
   const [out, err]: [string[], string[]] = [[], []];
   const status = await runCtl(args, scriptedIo(given, out, err));
   return { status, out: out.join(''), err: err.join('') };
 }
 
-export function runWith(program: Program, args: readonly string[], given: CommandInput = {}): Promise<CommandResult> {
+export function runWith(
+  program: Program,
+  args: readonly string[],
+  given: CommandInput = {},
+): Promise<CommandResult> {
   return program === 'etcdctl' ? runEtcdctl(args, given) : runInProcess(args, given);
 }
 

@@ -50,7 +50,9 @@ export class Side {
     // On a flag error, etcdctl prints its whole help, whereas we only point to it.
     const isUsageError = flagError.test(err);
     const out = isUsageError ? '' : this.normalize(ran.out);
-    const stderr = isUsageError ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd ctl)"/, 'PROGRAM') : err;
+    const stderr = isUsageError
+      ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd ctl)"/, 'PROGRAM')
+      : err;
     return `exit ${ran.status}\n${out}\n${this.normalize(stderr)}`;
   }
 
@@ -68,8 +70,7 @@ export class Side {
   }
 }
 
-const flagError =
-  /^Error: (unknown (shorthand )?flag|flag needs|invalid argument|bad flag|unknown command)/;
+const flagError = /^Error: (unknown (shorthand )?flag|flag needs|invalid argument|bad flag|unknown command)/;
 
 /** Drops the Go client's log lines and the stty warning from its password prompt. */
 function withoutLog(text: string): string {

@@ -189,9 +189,9 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
       expect(outcomes).toEqual([done, [0, 'a\n1\n'], failed]);
       // This matches etcdctl 3.5. Version 3.4 ignores the flag without --insecure-transport=false.
       for (const { url } of servers)
-        expect((await runInProcess([`--endpoints=${url}`, '--insecure-skip-tls-verify', 'get', 'a'])).out).toBe(
-          'a\n1\n',
-        );
+        expect(
+          (await runInProcess([`--endpoints=${url}`, '--insecure-skip-tls-verify', 'get', 'a'])).out,
+        ).toBe('a\n1\n');
     });
   });
 });

@@ -173,7 +173,10 @@ describe('each recipe’s scenario detects a broken implementation', () => {
   const gone = 'discovery/timely-removal';
 
   it('a registration without a lease', () => {
-    const register = function* (session: Session, instance: string): Task<RecipeResult<{ revision: number }>> {
+    const register = function* (
+      session: Session,
+      instance: string,
+    ): Task<RecipeResult<{ revision: number }>> {
       const put = yield* session.client.put(bytes(`services/shop/${instance}`), bytes('x'));
       return put.status === 'ok' ? done({ revision: put.response.header.revision }) : failure(put);
     };
@@ -181,7 +184,10 @@ describe('each recipe’s scenario detects a broken implementation', () => {
   });
 
   it('a registration whose lease is never renewed', () => {
-    const register = function* (session: Session, instance: string): Task<RecipeResult<{ revision: number }>> {
+    const register = function* (
+      session: Session,
+      instance: string,
+    ): Task<RecipeResult<{ revision: number }>> {
       const other = yield* openSession(session.client, 2, 3000);
       if (other.status !== 'ok') return other;
       yield* other.value.abandon();

@@ -4,12 +4,15 @@ import { detcdIn } from '../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
 
 // With several looping threads, none may keep the command from exiting.
-it.each(['run', 'swarm --jobs 6'])('detcd %s reports the line of a callback that never returns', (command) => {
-  const { folder, file } = exampleStore('lastSeen.set(from, machine.nowMs());', 'while (true);');
-  const { code, err } = detcdIn(folder, ...command.split(' '), file);
-  expect(err).toMatch(/^my-store\.ts:\d+: a callback has not returned for 5 s\..*\n$/);
-  expect(code).toBe(2);
-});
+it.each(['run', 'swarm --jobs 6'])(
+  'detcd %s reports the line of a callback that never returns',
+  (command) => {
+    const { folder, file } = exampleStore('lastSeen.set(from, machine.nowMs());', 'while (true);');
+    const { code, err } = detcdIn(folder, ...command.split(' '), file);
+    expect(err).toMatch(/^my-store\.ts:\d+: a callback has not returned for 5 s\..*\n$/);
+    expect(code).toBe(2);
+  },
+);
 
 it('supports guided exploration, and checks sequential consistency if the scenario selects it', () => {
   const { folder, file } = exampleStore("name: 'my-store',", "consistency: 'sequential',");

@@ -106,7 +106,9 @@ describe("a state's digest", () => {
     const elected = (symmetry: boolean) => {
       const of = new Worlds(3, many, noBugs, symmetry);
       const elections = [election(1, 2), election(3, 1), election(2, 3)];
-      return new Set(elections.map((descriptions) => String(of.digestOf(followIn(of, of.first, descriptions)))));
+      return new Set(
+        elections.map((descriptions) => String(of.digestOf(followIn(of, of.first, descriptions)))),
+      );
     };
     expect(elected(true).size).toBe(1);
     expect(elected(false).size).toBe(3);
@@ -140,7 +142,11 @@ describe('exhaustive search', () => {
 
   it('stops at its limits', () => {
     expect(explore({ ...small, statesMax: 100 }).states).toBeLessThan(130);
-    expect(explore({ ...small, shouldContinue: () => false })).toMatchObject({ states: 1, depth: 0, frontier: 1 });
+    expect(explore({ ...small, shouldContinue: () => false })).toMatchObject({
+      states: 1,
+      depth: 0,
+      frontier: 1,
+    });
   });
 
   it('finds a shortest path to the injected bug: two leaders in one term, because a vote was not synced', () => {

@@ -50,7 +50,8 @@ describe('a mutated fault schedule', () => {
 
 describe('a guided search', () => {
   it('mutates its corpus, keeps runs that reach new states, and is deterministic', () => {
-    const search = () => exploreGuided(request, { seed: 's', guided: true, shouldContinue: (runs) => runs < 10 });
+    const search = () =>
+      exploreGuided(request, { seed: 's', guided: true, shouldContinue: (runs) => runs < 10 });
     const found = search();
     expect(found.runs).toBe(10);
     expect(found.mutants).toBeGreaterThan(1);

@@ -144,7 +144,10 @@ it.each([
   [['shrink', 'nonsense'], 'there is no scenario "nonsense"'],
   [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which already fixes'],
   [['shrink', 'split-vote', '--time', 'soon'], '--time: expected a time'],
-  [['shrink', 'split-vote', '--import', 'x'], '--import applies only to a trace that `detcd import` recorded'],
+  [
+    ['shrink', 'split-vote', '--import', 'x'],
+    '--import applies only to a trace that `detcd import` recorded',
+  ],
   [['fork', 'split-vote'], "required option '--at <T>' not specified"],
   [['fork', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
   [['fork', 'split-vote', '--at', '99h'], 'expected a time no later than the end of the fault phase at'],
@@ -200,7 +203,9 @@ describe('detcd explore', () => {
   it('prints a shortest path to a violation', () => {
     const { code, out } = detcdHere('explore', '--bug', 'respond-before-fsync', '--proposals', '0');
     expect(code).toBe(1);
-    expect(out).toMatch(/ {4}1 {2}n\d campaigns\n[^]*FAILED {2}election safety: n\d and n\d lead in term 2\n/);
+    expect(out).toMatch(
+      / {4}1 {2}n\d campaigns\n[^]*FAILED {2}election safety: n\d and n\d lead in term 2\n/,
+    );
   });
 
   it('lists the injected bugs that it cannot reach', () => {

@@ -36,7 +36,8 @@ describe('a client with a partial workload', () => {
     expect(load[0]?.operations).toHaveLength(3);
     const left = callsOf(load, 1);
     // A swap's expected value depends on earlier reads, so compare only the randomly drawn key and value.
-    const drawn = (calls: typeof left) => calls.map(({ description }) => description.replace(/, if it is .*/, ''));
+    const drawn = (calls: typeof left) =>
+      calls.map(({ description }) => description.replace(/, if it is .*/, ''));
     expect(drawn(left)).toEqual(drawn(of(1).filter((_, i) => kept.includes(i + 1))));
     // Only the first operation of each range is pinned to its original time.
     expect(left[0]?.atNs).toBe(of(1)[1]?.atNs);

@@ -18,7 +18,9 @@ function backwards(width: number, windows: number[] = []): ParallelRunner {
         const candidate = candidates[i];
         if (candidate !== undefined) files[i] = runCandidate(recorded, candidate);
       }
-      const position = files.findIndex((file) => file !== null && findViolation(file.info, target) !== undefined);
+      const position = files.findIndex(
+        (file) => file !== null && findViolation(file.info, target) !== undefined,
+      );
       const file = files[position];
       return file === undefined || file === null ? null : { position, file };
     },
@@ -32,10 +34,16 @@ describe('candidates that run in parallel', () => {
     expect(sequential.after.clients).toBe(1);
     for (const width of [2, 5]) {
       const windows: number[] = [];
-      const parallelResult = shrink(base, { shouldContinue: () => true, parallel: backwards(width, windows) });
+      const parallelResult = shrink(base, {
+        shouldContinue: () => true,
+        parallel: backwards(width, windows),
+      });
       expect(parallelResult.file.info.digest).toBe(sequential.file.info.digest);
       expect(parallelResult.after).toEqual(sequential.after);
-      expect([parallelResult.tried, parallelResult.accepted]).toEqual([sequential.tried, sequential.accepted]);
+      expect([parallelResult.tried, parallelResult.accepted]).toEqual([
+        sequential.tried,
+        sequential.accepted,
+      ]);
       // Confirm that batches had the full width.
       expect(Math.max(...windows)).toBe(width);
     }

@@ -95,7 +95,9 @@ describe('a failing run', { timeout: 120_000 }, () => {
       let left = 25;
       return () => left-- > 0;
     };
-    const [one, two] = [few(), few()].map((shouldContinue) => shrink(failing, { shouldContinue: shouldContinue }));
+    const [one, two] = [few(), few()].map((shouldContinue) =>
+      shrink(failing, { shouldContinue: shouldContinue }),
+    );
     expect(one?.file.info.digest).toBe(two?.file.info.digest);
     expect(one?.after).toEqual(two?.after);
   });
@@ -111,7 +113,9 @@ describe('a failing run', { timeout: 120_000 }, () => {
     const { after, file } = shrink(request, always);
     expect(after.faultSchedule).toEqual([]);
     expect(after).toMatchObject({ members: 1, clients: 1 });
-    expect(loadCalls(file).map(({ description }) => description)).toEqual([expect.stringMatching(/^put a = \d+$/)]);
+    expect(loadCalls(file).map(({ description }) => description)).toEqual([
+      expect.stringMatching(/^put a = \d+$/),
+    ]);
   });
 
   it('is returned unshrunk, and not exhausted, if there is no time', () => {

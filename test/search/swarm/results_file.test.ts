@@ -138,7 +138,9 @@ describe('the text and HTML reports', () => {
   it('list each failure once with its reproducing commands, and the unreached goals', () => {
     const path = written('words.jsonl', results, { ...session, sources: source });
     const text = formatSwarmReport(collect([readResults(path)]), (plain) => plain);
-    expect(text).toContain('  calm-days never reached this goal in 2 runs: a goal\nFAILED  2 of 4 runs failed\n  reproduce ');
+    expect(text).toContain(
+      '  calm-days never reached this goal in 2 runs: a goal\nFAILED  2 of 4 runs failed\n  reproduce ',
+    );
     expect(text).toContain('failures, in 1 group');
     expect(text).toContain('2 runs: history/linearizability');
     expect(text).toContain("npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s");

@@ -3,7 +3,13 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
 import { openRun, type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
-import { forkedSchedule, ForkError, forkRun, type ForkContinuation, Timeline } from '../../../sim/search/timeline.ts';
+import {
+  forkedSchedule,
+  ForkError,
+  forkRun,
+  type ForkContinuation,
+  Timeline,
+} from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
@@ -216,6 +222,8 @@ describe('a fork', () => {
     expect(recorded[0]?.atNs).toBeLessThan(live.atNs);
     expect(() => forkRun(request, others, live)).toThrow('the nemesis cannot continue');
     const late = { atNs: 3001 * nsPerMs, rest: 'nothing', faultSchedule: [] } as const;
-    expect(() => forkRun(request, recorded, late)).toThrow('expected a time no later than the end of the fault phase at 3 s');
+    expect(() => forkRun(request, recorded, late)).toThrow(
+      'expected a time no later than the end of the fault phase at 3 s',
+    );
   });
 });

@@ -28,6 +28,11 @@ describe('terminal output', () => {
   });
 
   it('quotes file names for the shell', () => {
-    expect(['a/b.db', 'a b', "it's", '-x'].map(shellQuote)).toEqual(['a/b.db', "'a b'", "'it'\\''s'", "'-x'"]);
+    expect(['a/b.db', 'a b', "it's", '-x'].map(shellQuote)).toEqual([
+      'a/b.db',
+      "'a b'",
+      "'it'\\''s'",
+      "'-x'",
+    ]);
   });
 });

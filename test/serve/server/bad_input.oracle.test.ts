@@ -66,11 +66,14 @@ describe('bad input to a running member', () => {
     const used = process.cpuUsage();
     await sendRaw(detcd.port, 'PRI * HT');
     expect(process.cpuUsage(used).user).toBeLessThan(1_500_000);
-    expect(await sendRaw(detcd.port, `GET / HTTP/1.1\r\nBad Header: ${'x'.repeat(100_000)}\r\n\r\n`)).toContain(
-      '400',
-    );
     expect(
-      await sendRaw(detcd.port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nthis is no frame at all'.padEnd(70_000, 'x')),
+      await sendRaw(detcd.port, `GET / HTTP/1.1\r\nBad Header: ${'x'.repeat(100_000)}\r\n\r\n`),
+    ).toContain('400');
+    expect(
+      await sendRaw(
+        detcd.port,
+        'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nthis is no frame at all'.padEnd(70_000, 'x'),
+      ),
     ).not.toContain('200');
     for (const body of ['{bad', '[]', '{"key":1}', '{"key":"not base64"}', '{"limit":"x","key":"YQ=="}']) {
       const response = await fetch(`${detcd.url}/v3/kv/range`, { method: 'POST', body });

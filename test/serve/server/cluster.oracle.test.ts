@@ -48,7 +48,9 @@ describe.skipIf(!hasEtcd)('a cluster of detcd members', () => {
       first.signal('SIGTERM');
       expect(await first.ended()).toBe(0);
       expect(first.log).not.toContain('    at ');
-      await eventually('a write to the remaining members', () => Promise.resolve(second.ctl('put', 'without', 'first')));
+      await eventually('a write to the remaining members', () =>
+        Promise.resolve(second.ctl('put', 'without', 'first')),
+      );
       cluster.restart(first);
       await first.isReady();
       await cluster.agreedHash();

@@ -256,7 +256,8 @@ export class Cluster {
         readonly HashKV: { readonly hash: number; readonly header: { readonly revision: number } };
       }[];
       const hashes = new Set(statuses.map(({ HashKV }) => `${HashKV.header.revision}: ${HashKV.hash}`));
-      if (statuses.length !== this.members.length || hashes.size !== 1) throw new Error([...hashes].join(', '));
+      if (statuses.length !== this.members.length || hashes.size !== 1)
+        throw new Error([...hashes].join(', '));
       return [...hashes][0] as string;
     });
   }

@@ -5,11 +5,18 @@ import { expect, it } from 'vitest';
 import { bodiesBytesMax } from '../../../core/limits.ts';
 import { createConnectionLimiter } from '../../../core/serve/endpoints/listener.ts';
 import { BodyReader } from '../../../core/serve/endpoints/reply.ts';
-import { asMember, ConnectionFaultIsolator, bindToConnection } from '../../../core/serve/security/fault_isolation.ts';
+import {
+  asMember,
+  ConnectionFaultIsolator,
+  bindToConnection,
+} from '../../../core/serve/security/fault_isolation.ts';
 
 it('a connection’s error closes it and is logged once, while the member’s own errors propagate', async () => {
   const lines: string[] = [];
-  const isolator = new ConnectionFaultIsolator({ enabled: () => true, line: (_level, text) => void lines.push(text) });
+  const isolator = new ConnectionFaultIsolator({
+    enabled: () => true,
+    line: (_level, text) => void lines.push(text),
+  });
   const received: string[] = [];
   const server = createServer((socket) => {
     socket.on('error', () => undefined);

@@ -60,7 +60,10 @@ describe.runIf(hasEtcd)('HTTP responses match a real etcd’s', () => {
     it(name, async () => {
       for (const spec of list) {
         const line = JSON.stringify(spec);
-        const [expected, found] = await Promise.all([fetchNormalized(etcd.url, spec), fetchNormalized(detcd.url, spec)]);
+        const [expected, found] = await Promise.all([
+          fetchNormalized(etcd.url, spec),
+          fetchNormalized(detcd.url, spec),
+        ]);
         expect(`${line}\n${found}`).toBe(`${line}\n${expected}`);
       }
     });

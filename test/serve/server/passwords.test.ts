@@ -140,7 +140,8 @@ describe('passwords', () => {
       passwords.prepare(
         addition,
         submit,
-        (response) => void outcome.push(response.kind === 'error' ? toText(fromText(response.message)) : 'done'),
+        (response) =>
+          void outcome.push(response.kind === 'error' ? toText(fromText(response.message)) : 'done'),
       );
     await new Promise((resolve) => setImmediate(resolve));
     expect(outcome).toContain(errors.tooManyRequests.message);

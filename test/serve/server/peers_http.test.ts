@@ -139,7 +139,8 @@ afterEach(async () => {
 describe('two rafthttp transports', () => {
   it('open two streams in each direction and deliver messages over them', async () => {
     const [a, b] = await pair();
-    const established = (end: TestPeer): number => end.lines.filter((line) => line.includes('established')).length;
+    const established = (end: TestPeer): number =>
+      end.lines.filter((line) => line.includes('established')).length;
     await until(() => established(a) === 4 && established(b) === 4);
     const entries = [{ term: 3, index: 10, type: EntryType.normal, data: new Uint8Array(100_000).fill(7) }];
     const place = { term: 3, logTerm: 3, index: 9, commit: 9 };
@@ -322,9 +323,7 @@ describe('a peer address', () => {
     expect(await send('POST', '/raft', good, Uint8Array.of(255))).toBe(
       '400 error unmarshalling raft message',
     );
-    expect(await send('POST', '/raft/snapshot', good, new Uint8Array(8))).toBe(
-      '400 wrong raft message type',
-    );
+    expect(await send('POST', '/raft/snapshot', good, new Uint8Array(8))).toBe('400 wrong raft message type');
     const from = { ...heartbeat(a, idA, 1), from: a.ids.local(0xdeadn) };
     expect(await send('POST', '/raft', good, encodePeerMessage(from, a.ids))).toBe(
       '403 cannot process message from removed member',

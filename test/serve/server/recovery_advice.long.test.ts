@@ -94,7 +94,9 @@ describe('a member that cannot start prints recovery instructions', () => {
     );
     const disk = new ReadOnlyDisk(join(root, 'none'));
     const adviceFor = (reason: string): string => withRecoveryAdvice(reason, config, disk);
-    expect(adviceFor('wal: torn')).toMatch(/add it again .*:\n.* member remove ID\n.* member add a --peer-urls=/);
+    expect(adviceFor('wal: torn')).toMatch(
+      /add it again .*:\n.* member remove ID\n.* member add a --peer-urls=/,
+    );
     expect(adviceFor('member 1f has already been bootstrapped')).toContain('member remove 1f\n');
     expect(adviceFor('the member has been permanently removed from the cluster')).toContain(' member add a ');
     expect(adviceFor('disk: member/wal: sync failed: ENOSPC')).not.toContain('\n');

@@ -193,7 +193,10 @@ describe('an entry that can not be applied', () => {
     const root = scratchDirectory();
     const directory = join(root, 'data');
     const start = (...args: string[]): Promise<InProcessDetcd> =>
-      InProcessDetcd.start({ directory, args: ['--heartbeat-interval=10', '--election-timeout=50', ...args] });
+      InProcessDetcd.start({
+        directory,
+        args: ['--heartbeat-interval=10', '--election-timeout=50', ...args],
+      });
     const over = async ({ served }: InProcessDetcd): Promise<void> => {
       while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
     };

@@ -251,7 +251,9 @@ class Run {
       this.durable = 0;
       return;
     }
-    throw new Error(`the content matches none of the states from ${this.durable} to ${this.states.length - 1}`);
+    throw new Error(
+      `the content matches none of the states from ${this.durable} to ${this.states.length - 1}`,
+    );
   }
 }
 

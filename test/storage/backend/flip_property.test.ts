@@ -85,20 +85,17 @@ it('every flipped bit is detected or harmless', () => {
   expect(silentFlips(sample())).toEqual([]);
 });
 
-it.runIf(isThorough)(
-  "in bbolt's unsealed pages, only bit flips in keys and values go undetected",
-  () => {
-    const file = sample();
-    for (let page = 2; page * pageBytes < file.length;) {
-      page += readPageHeader(file, page * pageBytes).overflow + 1;
-      file.fill(0, page * pageBytes - sealBytes, page * pageBytes);
-    }
-    const unprotected = unprotectedBytes(file);
-    const silent = silentFlips(file);
-    expect(silent.length).toBeGreaterThan(1000 / bitStep);
-    expect(silent.filter(({ byte }) => unprotected[byte] !== 1)).toEqual([]);
-  },
-);
+it.runIf(isThorough)("in bbolt's unsealed pages, only bit flips in keys and values go undetected", () => {
+  const file = sample();
+  for (let page = 2; page * pageBytes < file.length;) {
+    page += readPageHeader(file, page * pageBytes).overflow + 1;
+    file.fill(0, page * pageBytes - sealBytes, page * pageBytes);
+  }
+  const unprotected = unprotectedBytes(file);
+  const silent = silentFlips(file);
+  expect(silent.length).toBeGreaterThan(1000 / bitStep);
+  expect(silent.filter(({ byte }) => unprotected[byte] !== 1)).toEqual([]);
+});
 
 it('a meta page with any flipped bit is treated as absent', () => {
   const file = sample();

@@ -8,7 +8,14 @@ import { readDatabase } from '../../../core/storage/backend/database.ts';
 import { decodeUser, encodeUser, type Permission } from '../../../core/store/auth/records.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
-import { runOnStore, runOnEtcd, type Operation, randomOperation, formatOurOutcome, formatEtcdOutcome } from './operations.ts';
+import {
+  runOnStore,
+  runOnEtcd,
+  type Operation,
+  randomOperation,
+  formatOurOutcome,
+  formatEtcdOutcome,
+} from './operations.ts';
 import { AuthBench, errorOf } from './support.ts';
 
 const operationCount = 350;
@@ -150,7 +157,9 @@ describe.runIf(hasEtcd)('auth compared with a real etcd', () => {
         const here = checkAuth(pair.here.auth, pair.here.as(name), request, () => []);
         const there = await send(etcd, request);
         const requestJson = JSON.stringify(request);
-        expect(`${name} ${requestJson}: ${formatOurOutcome(here)}`).toBe(`${name} ${requestJson}: ${formatEtcdOutcome(there)}`);
+        expect(`${name} ${requestJson}: ${formatOurOutcome(here)}`).toBe(
+          `${name} ${requestJson}: ${formatEtcdOutcome(there)}`,
+        );
         seen.set(here ?? 'ok', (seen.get(here ?? 'ok') ?? 0) + 1);
       }
     }
@@ -161,7 +170,9 @@ describe.runIf(hasEtcd)('auth compared with a real etcd', () => {
   it('unauthenticated and unauthorized clients get the same errors', async () => {
     const put: RequestOp = { kind: 'put', put: { key: text('a') } };
     etcd.token = null;
-    expect(formatEtcdOutcome(await send(etcd, put))).toBe(formatOurOutcome(checkAuth(pair.here.auth, null, put, () => [])));
+    expect(formatEtcdOutcome(await send(etcd, put))).toBe(
+      formatOurOutcome(checkAuth(pair.here.auth, null, put, () => [])),
+    );
     expect(formatEtcdOutcome(await etcd.reply('auth/user/list', {}))).toBe(
       formatOurOutcome(pair.here.auth.checkAdmin(null)),
     );
@@ -173,10 +184,14 @@ describe.runIf(hasEtcd)('auth compared with a real etcd', () => {
     const other = await etcd.reply('auth/user/get', { name: 'u1' });
     const { auth } = pair.here;
     expect(formatEtcdOutcome(own)).toBe(formatOurOutcome(auth.checkUserGet(pair.here.as('u0'), text('u0'))));
-    expect(formatEtcdOutcome(other)).toBe(formatOurOutcome(auth.checkUserGet(pair.here.as('u0'), text('u1'))));
+    expect(formatEtcdOutcome(other)).toBe(
+      formatOurOutcome(auth.checkUserGet(pair.here.as('u0'), text('u1'))),
+    );
     for (const role of ['r0', 'r1', 'root', 'nowhere']) {
       const reply = await etcd.reply('auth/role/get', { role });
-      expect(formatEtcdOutcome(reply)).toBe(formatOurOutcome(auth.checkRoleGet(pair.here.as('u0'), text(role))));
+      expect(formatEtcdOutcome(reply)).toBe(
+        formatOurOutcome(auth.checkRoleGet(pair.here.as('u0'), text(role))),
+      );
     }
     for (const [method, body] of [
       ['auth/user/list', {}],
@@ -184,7 +199,9 @@ describe.runIf(hasEtcd)('auth compared with a real etcd', () => {
       ['auth/enable', {}],
       ['cluster/member/remove', { ID: 1 }],
     ] as const) {
-      expect(formatEtcdOutcome(await etcd.reply(method, body))).toBe(formatOurOutcome(auth.checkAdmin(pair.here.as('u0'))));
+      expect(formatEtcdOutcome(await etcd.reply(method, body))).toBe(
+        formatOurOutcome(auth.checkAdmin(pair.here.as('u0'))),
+      );
     }
   });
 

@@ -122,7 +122,10 @@ describe('the v2 store in a snapshot', () => {
     [emptyStoreJson.replace('"Front":0', '"Front":1000'), 'Front: expected less than 1000, found 1000'],
     [emptyStoreJson.replace('"Size":0', '"Size":1001'), 'Size: expected at most 1000, found 1001'],
     [emptyStoreJson.replace('"Back":0', '"Back":1'), 'Back: expected 0, found 1'],
-    [emptyStoreJson.replace('"Size":0', '"Size":1').replace('"Back":0', '"Back":1'), 'Events[0]: expected an event'],
+    [
+      emptyStoreJson.replace('"Size":0', '"Size":1').replace('"Back":0', '"Back":1'),
+      'Events[0]: expected an event',
+    ],
     [emptyStoreJson.replace('[null', '[{"action":"x"}'), 'Events[0].action: expected an action, found "x"'],
   ])('rejects an invalid snapshot: %#', (json, expected) => {
     expect(recoveryError(json)).toContain(expected);

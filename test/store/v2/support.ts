@@ -53,7 +53,11 @@ export class Bench {
   }
 
   watch(path: string, rest: Partial<V2Request> = {}): V2Watcher {
-    const read = readV2(this.store, buildRequest({ method: 'GET', path, rest: { ...rest, wait: true } }), this.nowNs);
+    const read = readV2(
+      this.store,
+      buildRequest({ method: 'GET', path, rest: { ...rest, wait: true } }),
+      this.nowNs,
+    );
     if (read.kind === 'watcher') return read.watcher;
     throw read.kind === 'error' ? read.error : new Error('no watcher');
   }

@@ -179,7 +179,11 @@ describe('watches of the v2 store', () => {
 });
 
 /** Applies the operations one second apart. After every seventh, applies a SYNC for 13 seconds earlier. */
-function applyAll(store: V2Store, operations: readonly Operation[], onEach: () => void = () => undefined): void {
+function applyAll(
+  store: V2Store,
+  operations: readonly Operation[],
+  onEach: () => void = () => undefined,
+): void {
   operations.forEach((one, at) => {
     const nowNs = noonNs + BigInt(at) * secondNs;
     const fields = one.fields['prevIndex'] === latest ? { ...one.fields, prevIndex: '3' } : one.fields;

@@ -98,7 +98,8 @@ export class WatcherOracle {
   /** Checks a response for this watcher. `compactRevision` is the store's at the time it was sent. */
   take(response: WatchResponse, compactRevision: number): void {
     if (this.canceled) {
-      const own = this.compacted && this.cancelRequested && response.canceled && response.compact_revision === 0;
+      const own =
+        this.compacted && this.cancelRequested && response.canceled && response.compact_revision === 0;
       expect(own, 'nothing comes after the cancellation').toBe(true);
       this.compacted = false;
       return;
@@ -137,7 +138,9 @@ export class WatcherOracle {
   takeProgress(revision: number): void {
     expect(revision, 'no progress before the start').toBeGreaterThanOrEqual(this.expectation.progressFrom);
     expect(revision, 'progress does not go back').toBeGreaterThanOrEqual(this.next - 1);
-    expect(this.matching(this.next, revision), 'no undelivered events below a progress notification').toEqual([]);
+    expect(this.matching(this.next, revision), 'no undelivered events below a progress notification').toEqual(
+      [],
+    );
     this.next = Math.max(this.next, revision + 1);
   }
 

@@ -93,8 +93,14 @@ export function checkLesson(lesson: Lesson): void {
       scene.at,
     );
     expect(step.assert.holds(scene), `${step.title}: ${renderText(step.assert.claim, scene)}`).toBe(true);
-    const texts: readonly LessonText[] = [step.text, step.answer, step.question.prompt, ...step.question.choices];
-    for (const words of texts) expect(renderText(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
+    const texts: readonly LessonText[] = [
+      step.text,
+      step.answer,
+      step.question.prompt,
+      ...step.question.choices,
+    ];
+    for (const words of texts)
+      expect(renderText(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
     for (const words of [...texts, step.title, step.assert.claim]) checkChinese(words, scene);
     checkSentences([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
     expect(

@@ -5,7 +5,14 @@ import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { election, splitVote } from '../../../viz/lessons/elections.ts';
 import { leaseExpiry } from '../../../viz/lessons/clients.ts';
 import { fromZero } from '../../../viz/lessons/from_zero.ts';
-import { itself, type Lesson, LessonError, renderText, resolveScenes, choiceOrder } from '../../../viz/lessons/lesson.ts';
+import {
+  itself,
+  type Lesson,
+  LessonError,
+  renderText,
+  resolveScenes,
+  choiceOrder,
+} from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
@@ -91,7 +98,9 @@ describe('lessons', () => {
     );
     const unanswered = { ...election, steps: [{ ...first, reveal: () => -1 }] };
     expect(() => resolveScenes(unanswered, runs)).toThrow(/the event to reveal never occurs/);
-    expect(() => resolveScenes({ ...election, steps: [{ ...first, run: 1 }] }, runs)).toThrow(/there is no run 1/);
+    expect(() => resolveScenes({ ...election, steps: [{ ...first, run: 1 }] }, runs)).toThrow(
+      /there is no run 1/,
+    );
   });
 
   it('search from the event that the previous step revealed', () => {

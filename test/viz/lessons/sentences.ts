@@ -202,7 +202,10 @@ const majority: Sentences[] = [
     'c2 has asked the new leader: put x = 3, and has heard “done”.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
     'Now the network is whole again.': (w) => w.is(w.at, 'fault', heal),
-    'What a majority has stored stays.': (w) => [w.holding(3).length === 3, w.holding(3, w.shown).length === 5],
+    'What a majority has stored stays.': (w) => [
+      w.holding(3).length === 3,
+      w.holding(3, w.shown).length === 5,
+    ],
     'Five machines cannot make two groups of three, so only one side can ever go on.': general,
     'That is why there are never two truths.': general,
   },
@@ -229,7 +232,8 @@ const election: Sentences[] = [
       !w.during('send MsgVote'),
     ],
     'Its term stays as it was; somebody who merely lost the connection does no harm that way.': (w) =>
-      w.term(w.laneName(w.at), w.shown - 1) === w.term(w.laneName(w.at), w.last(`${w.laneName(w.at)} role follower`)),
+      w.term(w.laneName(w.at), w.shown - 1) ===
+      w.term(w.laneName(w.at), w.last(`${w.laneName(w.at)} role follower`)),
     'The others would vote for it, for they hear no leader either.': (w) =>
       w.during('send MsgPreVoteResp reject=0') === 2,
   },
@@ -332,8 +336,7 @@ const splitVote: Sentences[] = [
       w.is(w.at, `${it} role preCandidate`),
       w.before(`${it} role candidate`),
     ],
-    'Nothing about the network has changed.': (w) =>
-      w.before('fault') === w.before('fault', /"crash"/),
+    'Nothing about the network has changed.': (w) => w.before('fault') === w.before('fault', /"crash"/),
     'The others still had time left.': (w) => !w.during('role preCandidate'),
     'It asked, was elected and leads {} later.': (w, time) => [
       w.leader(w.shown) === w.laneName(w.at),
@@ -545,8 +548,10 @@ const fsync: Sentences[] = [
   },
   {
     '{} loses power.': (w, it) => w.is(w.at, `${it} crash drop`),
-    'It had acknowledged the entries up to {}.': (w, index) => acknowledged(w, w.laneName(w.at)) === number(index),
-    'Its log has {} entries.': (w, entries) => w.is(w.shown, `${w.laneName(w.at)} recovered entries=${entries}`),
+    'It had acknowledged the entries up to {}.': (w, index) =>
+      acknowledged(w, w.laneName(w.at)) === number(index),
+    'Its log has {} entries.': (w, entries) =>
+      w.is(w.shown, `${w.laneName(w.at)} recovered entries=${entries}`),
     'It had said {}: everything between is forgotten, by a member that the leader relied on.': (w, index) => [
       acknowledged(w, w.laneName(w.at)) === number(index),
       w.top(w.laneName(w.at), w.shown).index < number(index),
@@ -567,13 +572,17 @@ const fsync: Sentences[] = [
   {
     'The same scenario, without the bug: answers leave only with the end of the fsync.': (w) => [
       ...isSameScenario(w, 'respond-before-fsync'),
-      w.ms(w.last(`${w.laneName(w.at)} syncDone`, /wal/), w.last(`${w.laneName(w.at)} send MsgAppResp`)) === 0,
+      w.ms(w.last(`${w.laneName(w.at)} syncDone`, /wal/), w.last(`${w.laneName(w.at)} send MsgAppResp`)) ===
+        0,
     ],
     '{} was slow, but it had acknowledged the entries up to {}.': (w, it, index) => [
       w.before('fault', new RegExp(`"disk","member":${it.slice(1)},`)),
       acknowledged(w, it) === number(index),
     ],
-    'It has {} entries, no less than it had acknowledged, and gets the others from the leader.': (w, entries) => [
+    'It has {} entries, no less than it had acknowledged, and gets the others from the leader.': (
+      w,
+      entries,
+    ) => [
       w.is(w.shown, `recovered entries=${entries}`),
       number(entries) >= acknowledged(w, w.laneName(w.at)),
       w.after(`${w.laneName(w.at)} append firstIndex=${number(entries) + 1}`),
@@ -1147,7 +1156,9 @@ const v2Watch: Sentences[] = [
           within(noted(w, each, 'index'), noted(w, w.at, 'waitIndex'), noted(w, w.at, 'etcdIndex')),
         ).length === number(times),
     'c6 will not hear of one.': (w) =>
-      w.all('note', slowReceives, w.at).every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
+      w
+        .all('note', slowReceives, w.at)
+        .every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
   },
   {
     'Another run, another API.': (w) => w.all('note', /v2-watch/).length === 0,
@@ -1344,7 +1355,9 @@ const gossip: Sentences[] = [
     ) => [
       w.is(w.shown, `${it} log`, /is suspect/),
       w.time() === time,
-      kinds(w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each))) > 1,
+      kinds(
+        w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each)),
+      ) > 1,
       w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
     ],
   },

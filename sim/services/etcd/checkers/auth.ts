@@ -192,22 +192,29 @@ function applyRequest(state: AuthState, request: AuthRequest | SignIn): Transiti
     case 'user_get': {
       const user = users.get(request.user_get.name);
       if (user === undefined) return 'userNotFound';
-      return expecting((reported) => reported.kind === 'user_get' && areSame(reported.user_get.roles, user.roles));
+      return expecting(
+        (reported) => reported.kind === 'user_get' && areSame(reported.user_get.roles, user.roles),
+      );
     }
     case 'role_get': {
       const permissions = roles.get(request.role_get.role);
       if (permissions === undefined) return 'roleNotFound';
       const texts = permissions.map(permissionText);
       return expecting(
-        (reported) => reported.kind === 'role_get' && areSame(reported.role_get.perm.map(permissionText), texts),
+        (reported) =>
+          reported.kind === 'role_get' && areSame(reported.role_get.perm.map(permissionText), texts),
       );
     }
     case 'user_list':
-      return expecting((reported) => reported.kind === 'user_list' && areSame(reported.user_list.users, [...users.keys()]));
+      return expecting(
+        (reported) => reported.kind === 'user_list' && areSame(reported.user_list.users, [...users.keys()]),
+      );
     case 'role_list': {
       // etcd lists only names below the byte 0xff, which never starts valid UTF-8.
       const names = [...roles.keys()].filter((name) => name < '\xff');
-      return expecting((reported) => reported.kind === 'role_list' && areSame(reported.role_list.roles, names));
+      return expecting(
+        (reported) => reported.kind === 'role_list' && areSame(reported.role_list.roles, names),
+      );
     }
     default: {
       const changed = change(state, request);
@@ -228,7 +235,8 @@ function signIn({ enabled, users }: AuthState, name: ByteString, password: ByteS
 function areSame(reported: readonly string[], held: readonly string[]): boolean {
   const inOrder = held.toSorted(compareStrings);
   return (
-    reported.length === held.length && reported.toSorted(compareStrings).every((each, at) => each === inOrder[at])
+    reported.length === held.length &&
+    reported.toSorted(compareStrings).every((each, at) => each === inOrder[at])
   );
 }
 

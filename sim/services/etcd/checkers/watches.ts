@@ -127,8 +127,7 @@ export const watchGuarantees = {
   },
   reliable: {
     id: 'watch/reliable',
-    guarantee:
-      'No event is lost or invented: a watcher receives exactly the changes that the store made.',
+    guarantee: 'No event is lost or invented: a watcher receives exactly the changes that the store made.',
   },
   isCreate: {
     id: 'watch/is-create',
@@ -674,7 +673,9 @@ class WatchFormatter {
       }
     }
     return [
-      ...(received.length > 0 ? [msg('watch/received-heading', 'It received:'), ...received.slice(0, linesMax)] : []),
+      ...(received.length > 0
+        ? [msg('watch/received-heading', 'It received:'), ...received.slice(0, linesMax)]
+        : []),
       ...(did.length > 0 ? [msg('watch/store-heading', 'The store did:'), ...did.slice(0, linesMax)] : []),
     ];
   }

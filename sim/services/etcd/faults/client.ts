@@ -78,11 +78,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     const reads = (takeEveryMs: number) =>
       ({ kind: 'slowClient', client: target.client, takeEveryMs }) as const;
     return [
-      [
-        'slow',
-        msg('fault/menu-slow-client', 'read one watch response per second'),
-        reads(1000),
-      ],
+      ['slow', msg('fault/menu-slow-client', 'read one watch response per second'), reads(1000)],
       ['quick', msg('fault/menu-quick-client', 'read watches at normal speed'), reads(0)],
     ];
   },

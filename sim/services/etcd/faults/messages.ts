@@ -82,12 +82,16 @@ const forge = etcdFault('forge', {
             to,
             reaches,
           })
-        : msg('fault/forge-many', 'forge: the last {messages} from {from} to {to} are replayed to {reaches}', {
-            messages,
-            from,
-            to,
-            reaches,
-          }),
+        : msg(
+            'fault/forge-many',
+            'forge: the last {messages} from {from} to {to} are replayed to {reaches}',
+            {
+              messages,
+              from,
+              to,
+              reaches,
+            },
+          ),
     );
   },
   flag: ([action], nameOf) => {

@@ -110,7 +110,11 @@ export function readJsonLines(
     if (type === 'history') {
       clocks = readHead(line, fields);
       if (!isFirst) {
-        throw new HistoryFormatError(line, 'the line of type history before all others', 'one after other lines');
+        throw new HistoryFormatError(
+          line,
+          'the line of type history before all others',
+          'one after other lines',
+        );
       }
     } else if (type === 'operation') add(readOperation(fields));
     else if (type === 'watch') watches.push(readWatch(fields));

@@ -47,7 +47,9 @@ const discoveryForm: RecipeForm = {
     return {
       operations: lines.length,
       check: () =>
-        formReport(withSourceLines(checkRegistrations(registrations.items, sightings.items, limits), sightings)),
+        formReport(
+          withSourceLines(checkRegistrations(registrations.items, sightings.items, limits), sightings),
+        ),
     };
   },
 };

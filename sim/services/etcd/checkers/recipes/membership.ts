@@ -209,7 +209,10 @@ function effect(
  * Returns the state if the response's member list matches it, replacing placeholder ids with the reported
  * ones.
  */
-function matchResponse(state: MembershipState, { members: shown }: SuccessfulResponse): MembershipState | typeof impossible {
+function matchResponse(
+  state: MembershipState,
+  { members: shown }: SuccessfulResponse,
+): MembershipState | typeof impossible {
   if (shown === null) return state;
   const left = new Map(state.members);
   let members = state.members;

@@ -91,7 +91,8 @@ export function checkPacked(
     budget,
     initialRevision,
   );
-  const violation = finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision);
+  const violation =
+    finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision);
   return {
     verdict,
     check: checkOf(plan, verdict, detail),
@@ -126,7 +127,11 @@ function decide(
   const violation = (finding: Finding, steps = 0): StoreVerdict => {
     return { verdict: 'violation', detail: null, steps, finding, makers: null };
   };
-  const undecided = (verdict: 'unknown' | 'inapplicable', detail: StructuredMessage, steps = 0): StoreVerdict => {
+  const undecided = (
+    verdict: 'unknown' | 'inapplicable',
+    detail: StructuredMessage,
+    steps = 0,
+  ): StoreVerdict => {
     return { verdict, detail, steps, finding: null, makers: null };
   };
   if (plan.withoutRevision >= 0)
@@ -209,7 +214,13 @@ function explainFinding(
     plan,
     (packed) => {
       const partExplainer = new StoreExplainer(packed, initialRevision, virtualTime);
-      const { verdict } = decide(packed, history, partExplainer, { stepsMax: explainingStepsMax }, initialRevision);
+      const { verdict } = decide(
+        packed,
+        history,
+        partExplainer,
+        { stepsMax: explainingStepsMax },
+        initialRevision,
+      );
       return verdict === 'inapplicable' ? 'unknown' : verdict;
     },
     finding.culprit,

@@ -377,12 +377,7 @@ function addRevision(columns: Columns, i: number, header: Header | undefined): b
 }
 
 /** Fills the columns of an operation without a response. Returns false if it is not plain. */
-export function addPlainUnknown(
-  columns: Columns,
-  table: KeyTable,
-  i: number,
-  input: EtcdRequest,
-): boolean {
+export function addPlainUnknown(columns: Columns, table: KeyTable, i: number, input: EtcdRequest): boolean {
   if (input.kind === 'put' && isBlindPut(input.put)) {
     columns.plain[i] = Plain.put;
     columns.value[i] = input.put.value ?? emptyByteString;

@@ -223,7 +223,8 @@ export class StoreExplainer {
   }
 
   clash(slots: Slots, order: CandidateOrder | null, { clash, tried }: StoreSearchResult): Finding {
-    if (clash === null || clash.operation < 0) return this.unexplainedRevision(slots, order, clash?.slot ?? 0, tried);
+    if (clash === null || clash.operation < 0)
+      return this.unexplainedRevision(slots, order, clash?.slot ?? 0, tried);
     const culprit = this.operation(clash.operation);
     const writers = clash.key === null ? [] : this.writersOf(clash.key, slots, clash.slot, culprit);
     const summary = msg('store/state-mismatch', '{operation}: but {reason}', {
@@ -255,7 +256,12 @@ export class StoreExplainer {
   }
 
   /** Reports a revision that no operation can have produced. */
-  private unexplainedRevision(slots: Slots, order: CandidateOrder | null, slot: number, list: readonly number[]): Finding {
+  private unexplainedRevision(
+    slots: Slots,
+    order: CandidateOrder | null,
+    slot: number,
+    list: readonly number[],
+  ): Finding {
     const { formatter, plan } = this;
     const revision = slot + slots.initial;
     const bucket = Array.from(
@@ -265,7 +271,8 @@ export class StoreExplainer {
     const tried = list.flatMap((entry) =>
       entry >= 0 ? [entry] : (order?.candidates.classes[~entry]?.members.slice(0, 1) ?? []),
     );
-    const observerName = witness < 0 ? msg('store/watcher', 'a watcher') : formatter.name(this.operation(witness));
+    const observerName =
+      witness < 0 ? msg('store/watcher', 'a watcher') : formatter.name(this.operation(witness));
     const why =
       tried.length === 0
         ? msg('store/no-candidate', 'no operation without a response fits there')

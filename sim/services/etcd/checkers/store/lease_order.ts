@@ -106,7 +106,12 @@ function lastKeyReads(plan: PackedHistory): Map<LeaseId, number> {
 }
 
 /** Builds the conflict, with as few open puts as possible. */
-function guessedClash(lease: LeaseId, events: readonly LeaseEvent[], places: Places, makers: Int32Array): LeaseClash {
+function guessedClash(
+  lease: LeaseId,
+  events: readonly LeaseEvent[],
+  places: Places,
+  makers: Int32Array,
+): LeaseClash {
   const uses = events.filter((each) => places.isGuessedUse(each));
   const sure = places.inTime(events.filter((each) => !places.isGuessedUse(each)));
   // A real-time conflict does not depend on any guess.

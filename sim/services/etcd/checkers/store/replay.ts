@@ -316,7 +316,8 @@ export class Replay {
     for (let i = 0; i < operations.length; i++) {
       const operation = operations[i] as EtcdRequest;
       const response = result === null ? null : (result.responses[i] as EtcdResponse);
-      if (response !== null && response.kind !== operation.kind) return this.wrongResponseKind(operation, response);
+      if (response !== null && response.kind !== operation.kind)
+        return this.wrongResponseKind(operation, response);
       if (operation.kind === 'txn') {
         if (!this.txn(operation.txn, response?.kind === 'txn' ? response.txn : null)) return false;
       } else if (!this.step(operation, response, -1)) {

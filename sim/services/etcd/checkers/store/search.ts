@@ -285,7 +285,8 @@ export class StoreSearch {
     const runs = isPlain
       ? replay.runOpen(plan.columns, operation, revision)
       : replay.run(plan.at(operation).input, null, revision, false, -1) && replay.changed;
-    const matchesWatches = runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
+    const matchesWatches =
+      runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
     if (matchesWatches && (isPlain || this.couldReadPast(operation, slot))) {
       this.fills[operation] = index;
       this.makers[slot] = operation;

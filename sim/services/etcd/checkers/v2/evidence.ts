@@ -387,7 +387,8 @@ export function difference(event: V2WatchEvent, known: KnownChange): StructuredM
 
 function nodeDifference(received: V2NodeView, known: V2NodeView): string | null {
   for (const field of ['value', 'dir', 'createdIndex', 'modifiedIndex'] as const) {
-    if (received[field] === undefined || known[field] === undefined || received[field] === known[field]) continue;
+    if (received[field] === undefined || known[field] === undefined || received[field] === known[field])
+      continue;
     return `${field} ${JSON.stringify(known[field])}`;
   }
   return null;
@@ -402,7 +403,12 @@ export function formatV2Change({ action, key, node, index }: KnownChange): Struc
 }
 
 /** `set(/a, "x") of index 7` */
-function formatChange(action: string, key: string, value: string | undefined, index: number): StructuredMessage {
+function formatChange(
+  action: string,
+  key: string,
+  value: string | undefined,
+  index: number,
+): StructuredMessage {
   return msg('v2/change', '{action}({key}{value}) of index {index}', {
     action,
     key,
@@ -426,8 +432,7 @@ export const v2WatchGuarantees = {
   },
   ordered: {
     id: 'v2-watch/ordered',
-    guarantee:
-      'Events arrive in index order, each once, and a watch that is not a stream gets only one.',
+    guarantee: 'Events arrive in index order, each once, and a watch that is not a stream gets only one.',
   },
   reliable: {
     id: 'v2-watch/reliable',
@@ -436,8 +441,7 @@ export const v2WatchGuarantees = {
   },
   truthful: {
     id: 'v2-watch/truthful',
-    guarantee:
-      'An event matches the change at its index: the action, the node and the previous node.',
+    guarantee: 'An event matches the change at its index: the action, the node and the previous node.',
   },
   window: {
     id: 'v2-watch/history-window',

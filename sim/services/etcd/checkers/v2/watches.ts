@@ -137,7 +137,10 @@ class V2WatchReader {
     if (window !== null || this.watch.refused !== null) return window;
     for (const [at, event] of this.watch.events.entries()) {
       const found =
-        this.order(event, at) ?? this.shape(event, at) ?? this.checkContent(event) ?? this.missed(event.index - 1);
+        this.order(event, at) ??
+        this.shape(event, at) ??
+        this.checkContent(event) ??
+        this.missed(event.index - 1);
       if (found !== null) return found;
       this.last = event.index;
     }
