@@ -78,6 +78,10 @@ export const bugIds = [
   'message-to-another-member',
 ] as const;
 
+/**
+ * The id of a bug that can be injected into etcd. docs/reference/known-bugs.md describes each one.
+ * @useDeclaredType
+ */
 export type BugId = (typeof bugIds)[number];
 export type BugSwitches = ReadonlySet<BugId>;
 

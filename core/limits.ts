@@ -222,7 +222,7 @@ export const watchResponseBytesMax = requestBytesMax + 512 * 1024;
  * The limits that can be set per member. Simulations lower them, so that behavior at a limit is exercised
  * often and without needing millions of entries.
  */
-export const memberLimits = {
+export const memberLimits: MemberLimits = {
   requestTimeoutMs,
   messageBytesMax,
   inflightMessagesMax,
@@ -252,7 +252,66 @@ export const memberLimits = {
   watchProgressIntervalMs,
   watchResponseBytesMax,
 };
-export type MemberLimits = { readonly [Name in keyof typeof memberLimits]: number };
+
+/** The limits that can be set per member. */
+export type MemberLimits = {
+  /** How long a request waits for its result. Default: 7,000. */
+  readonly requestTimeoutMs: number;
+  /** The largest total of entry bytes in one MsgApp. Default: 1 MiB. */
+  readonly messageBytesMax: number;
+  /** The limit on unacknowledged MsgApps to one follower. Default: 512. */
+  readonly inflightMessagesMax: number;
+  /** The committed but unapplied entries above which requests are rejected. Default: 5,000. */
+  readonly unappliedEntriesMax: number;
+  /** The number of applied entries between snapshots. Default: 100,000. */
+  readonly snapshotCount: number;
+  /** The entries before a snapshot that stay in memory for slow followers. Default: 5,000. */
+  readonly catchUpEntries: number;
+  /** The limit on snapshots being sent at the same time. Default: 16. */
+  readonly snapshotsInFlightMax: number;
+  /** How long the log is not compacted after a snapshot was sent. Default: 30,000. */
+  readonly releaseDelayAfterSnapshotMs: number;
+  /** The size at which a new WAL file begins. Default: 64,000,000. */
+  readonly walSegmentBytes: number;
+  /** The number of WAL files that a purge keeps. Default: 5. */
+  readonly walFilesKept: number;
+  /** The number of snapshot files that a purge keeps. Default: 5. */
+  readonly snapshotFilesKept: number;
+  /** The interval between purges of WAL and snapshot files. Default: 30,000. */
+  readonly purgeIntervalMs: number;
+  /** The page size of a new backend file. Default: 4,096. */
+  readonly pageBytes: number;
+  /** The interval between backend commits. Default: 100. */
+  readonly batchIntervalMs: number;
+  /** The number of operations that forces a backend commit. Default: 10,000. */
+  readonly batchOperationsMax: number;
+  /** The size of the cache of decoded key-value pairs. Default: 64 MiB. */
+  readonly pairCacheBytesMax: number;
+  /** The revisions examined per compaction step. Default: 1,000. */
+  readonly compactionBatchLimit: number;
+  /** The pause between compaction steps. Default: 10. */
+  readonly compactionPauseMs: number;
+  /** The limit on lease revocations in flight. Default: 16. */
+  readonly leaseRevokesPendingMax: number;
+  /** The limit on lease checkpoints in one raft entry. Default: 1,000. */
+  readonly leaseCheckpointBatchMax: number;
+  /** The event responses that a watch stream buffers. Default: 128. */
+  readonly watchChannelSlots: number;
+  /** The control responses that a watch stream buffers. Default: 16. */
+  readonly watchControlSlots: number;
+  /** The unsynced watchers served per sync round. Default: 512. */
+  readonly watchersPerSync: number;
+  /** The revisions sent to an unsynced watcher per round. Default: 1,000. */
+  readonly watchBatchRevisionsMax: number;
+  /** The retry interval for unsynced watchers. Default: 100. */
+  readonly watchSyncIntervalMs: number;
+  /** The retry interval for watchers whose channel was full. Default: 10. */
+  readonly watchVictimIntervalMs: number;
+  /** The interval of progress notifications to idle watchers. Default: 600,000. */
+  readonly watchProgressIntervalMs: number;
+  /** The size above which a watch response may be fragmented. Default: 2 MiB. */
+  readonly watchResponseBytesMax: number;
+};
 
 /** Learners in a cluster at a time (etcd: maxLearners). */
 export const learnersMax = 1;

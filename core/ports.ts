@@ -60,6 +60,7 @@ export interface Network<T extends Traffic> {
   respondToPeer(call: RequestId, response: T['peerResponse']): void;
 }
 
+/** The POSIX error code of a failed disk operation. */
 export type DiskErrorCode = 'EIO' | 'ENOSPC' | 'ENOENT' | 'EROFS';
 
 /**
@@ -142,6 +143,7 @@ export interface Random {
   below(bound: number): number;
 }
 
+/** The severity of a log line. */
 export type LogLevel = 'debug' | 'info' | 'warning' | 'error';
 
 /**

@@ -23,6 +23,14 @@ export const unlisted: readonly CompleteScenario[] = [
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
+/**
+ * Returns the built-in scenario with this name (see `detcd list`), or undefined if there is none.
+ *
+ * @example
+ * import { findScenario } from 'detcd/scenario';
+ *
+ * console.log(findScenario('hung-leader')?.description);
+ */
 export function findScenario(name: string): CompleteScenario | undefined {
   return [...allScenarios, ...unlisted].find((scenario) => scenario.name === name);
 }

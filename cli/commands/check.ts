@@ -142,16 +142,16 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
       refused.push(each);
       return each;
     }
-    const { file: path, judgement: verdict } = each;
+    const { file: path, result } = each;
     const timeline = page === undefined ? null : writeTimeline(page, checked.length + 1, each);
-    checked.push({ file: path, judgement: verdict, timeline });
+    checked.push({ file: path, result, timeline });
     if (!json) printFile(each, flags.explain === true, style);
     // The linearization is left out of the JSON: it can list a million operations.
-    const { order: _, ...judgement } = each.judgement;
-    return { file, ...judgement };
+    const { order: _, ...summary } = result;
+    return { file, ...summary };
   });
   const count = (verdict: HistoryCheckResult['verdict']): number =>
-    checked.filter(({ judgement }) => judgement.verdict === verdict).length;
+    checked.filter(({ result }) => result.verdict === verdict).length;
   const total = {
     linearizable: count('linearizable'),
     violation: count('violation'),
@@ -173,9 +173,9 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
 
 const verdictNames = { linearizable: 'passed', violation: 'failed', unknown: 'inconclusive' } as const;
 
-function printFile({ file, judgement }: CheckedHistory, explain: boolean, style: Style): void {
-  const { verdict, operations, form, checks, violations } = judgement;
-  const contents = `${plural(operations, 'operation')}, ${form}, ${judgement.model} model`;
+function printFile({ file, result }: CheckedHistory, explain: boolean, style: Style): void {
+  const { verdict, operations, form, checks, violations } = result;
+  const contents = `${plural(operations, 'operation')}, ${form}, ${result.model} model`;
   print(`${formatVerdict(verdictNames[verdict], file, style)}  ${style(contents, 'dim')}`);
   // The verdict does not include the strongest isolation level that holds, so print that too.
   for (const { id, status, detail } of checks)
@@ -198,7 +198,7 @@ function printFile({ file, judgement }: CheckedHistory, explain: boolean, style:
 
 interface CheckedFile {
   readonly file: string;
-  readonly judgement: HistoryCheckResult;
+  readonly result: HistoryCheckResult;
   /** The file name of its timeline, next to the HTML summary. Null if none was written. */
   readonly timeline: string | null;
 }
@@ -217,7 +217,7 @@ interface InvalidFile {
 function checkFile(path: string, options: HistoryCheckOptions): CheckedHistory | InvalidFile {
   try {
     const recorded = isFolder(path) ? readReports(path) : readOpened(path, parseHistory);
-    return { file: path, recorded, judgement: checkParsedHistory(recorded, options) };
+    return { file: path, recorded, result: checkParsedHistory(recorded, options) };
   } catch (error) {
     if (error instanceof HistoryCheckError || error instanceof HistoryFormatError)
       return { file: path, error: `${path}: ${error.message}` };
@@ -330,9 +330,9 @@ function writePage(path: string, checked: readonly CheckedFile[], refused: reado
 function writeTimeline(
   page: string,
   number: number,
-  { file, recorded, judgement }: CheckedHistory,
+  { file, recorded, result }: CheckedHistory,
 ): string | null {
-  const run = historyTimeline(basename(file), recorded, judgement);
+  const run = historyTimeline(basename(file), recorded, result);
   const html = run === null ? null : timelinePage(gzipSync(encodeRunFile(run)));
   if (html === null) return null;
   const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
@@ -343,19 +343,19 @@ function writeTimeline(
 /** Returns a self-contained HTML page: a table of verdicts, followed by each file's checks and violations. */
 function checkPage(checked: readonly CheckedFile[], refused: readonly InvalidFile[]): string {
   const rows = checked.map(
-    ({ file, judgement: { verdict, form, model, operations } }) =>
+    ({ file, result: { verdict, form, model, operations } }) =>
       `<tr class="${verdict}"><td>${escapeHtml(file)}</td><td>${verdictNames[verdict]}</td><td>${operations}</td><td>${escapeHtml(form)}</td><td>${model}</td></tr>`,
   );
   const unchecked = refused.map(
     ({ file, error }) =>
       `<tr class="unknown"><td>${escapeHtml(file)}</td><td>not checked</td><td colspan="3">${escapeHtml(error)}</td></tr>`,
   );
-  const details = checked.map(({ file, judgement, timeline }) => {
-    const checks = judgement.checks.map(
+  const details = checked.map(({ file, result, timeline }) => {
+    const checks = result.checks.map(
       ({ id, guarantee, status, detail }) =>
         `<tr class="${status}"><td>${escapeHtml(id)}</td><td>${status}</td><td>${escapeHtml(guarantee)} <small>${escapeHtml(detail.message)}</small></td></tr>`,
     );
-    const violations = judgement.violations.map(
+    const violations = result.violations.map(
       ({ id, message, details: lines, picture }) =>
         `<h3>${escapeHtml(id)}</h3><p>${escapeHtml(message)}</p>${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapeHtml(lines.map((line) => line.message).join('\n'))}</pre>`,
     );

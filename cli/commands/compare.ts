@@ -28,7 +28,7 @@ export function defineCompare(command: CliCommand): void {
     .json()
     .addHelpText(
       'after',
-      `\nComparisons:\n${comparisons.map(({ name, description: sentence }) => `  ${name.padEnd(16)}${sentence}`).join('\n')}`,
+      `\nComparisons:\n${comparisons.map(({ name, description }) => `  ${name.padEnd(16)}${description}`).join('\n')}`,
     )
     .exitCodes('0 success, 2 usage error')
     .runs(compare);
@@ -54,17 +54,13 @@ function comparisonNamed(name: string): Comparison {
 }
 
 /** Prints each row as soon as it is computed, which is why the first column has a fixed width. */
-function show(
-  { description: sentence, columns, rows }: Comparison,
-  seeds: readonly string[],
-  machines?: number,
-): void {
+function show({ description, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
   const style = styleFor(process.stdout);
   const line = (cells: readonly string[]): string =>
     cells
       .map((cell, i) => (i === 0 ? cell.padEnd(nameWidth) : cell.padStart((columns[i] ?? '').length)))
       .join('  ');
-  print(style(wrapped(sentence, ''), 'bold'));
+  print(style(wrapped(description, ''), 'bold'));
   print(style(line(columns), 'dim'));
   for (const row of rows(seeds, machines)) print(line(row));
   print('');

@@ -3,7 +3,7 @@
  * `detcd_NAME` for the tables below and `detcd_NAME_queue` for pg-boss. Database errors become usage errors
  * that never contain the password.
  *
- *     builds --< campaigns --< strands (one scenario's seed range) --< results (one per seed)
+ *     builds --< campaigns --< ranges (of one scenario's seeds) --< results (one per seed)
  *                                 \--< failures (one per signature)
  *     batches (throughput and coverage of each finished batch)
  */
@@ -18,7 +18,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
 /** The version of the table and job formats. */
-const format = 1;
+const format = 2;
 const postgresMin = 13;
 export const queueName = 'jobs';
 
@@ -26,20 +26,20 @@ const tables = `
   create table fleet.builds (id serial primary key, sha256 text not null, package text not null, name text not null, tarball bytea not null);
   create table fleet.campaigns (
     id serial primary key, build int not null references fleet.builds, scenarios jsonb not null, flags jsonb not null, seeds bigint, mutants jsonb,
-    batch_ms int not null, stopped boolean not null default false, trouble text, troubles int not null default 0);
-  create table fleet.strands (
+    batch_ms int not null, stopped boolean not null default false, last_error text, error_count int not null default 0);
+  create table fleet.ranges (
     id serial primary key, campaign int not null references fleet.campaigns, scenario text not null,
     first_seed bigint not null, next_seed bigint not null, end_seed bigint, turn float8 not null default 0,
     done bigint not null default 0, failed bigint not null default 0, wall_ms bigint not null default 0);
-  create index on fleet.strands (campaign);
-  create index on fleet.strands (campaign) where end_seed is null or next_seed < end_seed;
-  create table fleet.results (seed bigint, strand int, passed boolean not null, digest text, primary key (strand, seed));
+  create index on fleet.ranges (campaign);
+  create index on fleet.ranges (campaign) where end_seed is null or next_seed < end_seed;
+  create table fleet.results (seed bigint, range int, passed boolean not null, digest text, primary key (range, seed));
   create table fleet.batches (
     ended timestamptz not null default now(), machine text not null, seeds int not null, wall_ms int not null, goals jsonb, failpoints jsonb);
   create index on fleet.batches (ended);
   create table fleet.failures (
-    id serial primary key, package text not null, signature text not null, sentence text not null,
-    strand int not null references fleet.strands, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
+    id serial primary key, package text not null, signature text not null, message text not null,
+    range int not null references fleet.ranges, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
     last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
   create table fleet.format as select ${format} as format;`;

@@ -1,8 +1,8 @@
 /**
- * Schedules a fleet's jobs so that each seed is counted exactly once. A strand is one scenario's range of
+ * Schedules a fleet's jobs so that each seed is counted exactly once. A range is one scenario's share of
  * seeds within a campaign.
  *
- * - Plan: one transaction turns a strand's next seeds into a job, so every seed is in exactly one job.
+ * - Plan: one transaction turns a range's next seeds into a job, so every seed is in exactly one job.
  * - Take: pg-boss leases a job to a worker. If the worker stops renewing the lease, another worker gets the
  *   job.
  * - Finish: one transaction deletes the job and writes its results. If two workers ran the job, the second
@@ -20,7 +20,7 @@ import { formatViolation } from '../../sim/api/format.ts';
 export interface Batch {
   readonly kind: 'seeds';
   readonly campaign: number;
-  readonly strand: number;
+  readonly range: number;
   readonly from: number;
   readonly count: number;
 }
@@ -28,14 +28,14 @@ export interface Batch {
 /**
  * A task for one failure:
  *
- * - 'examine' shrinks it and bisects the builds.
- * - 'tell' sends the webhook notification.
+ * - 'investigate' shrinks it and bisects the builds.
+ * - 'notify' sends the webhook notification.
  * - 'recheck' tests whether a newer build still has it.
  *
  * These values are stored in the database.
  */
 export interface FailureTask {
-  readonly kind: 'examine' | 'tell' | 'recheck';
+  readonly kind: 'investigate' | 'notify' | 'recheck';
   readonly failure: number;
   readonly build?: number;
 }
@@ -104,7 +104,7 @@ export function submit(
 ): Promise<number> {
   const selection = [JSON.stringify(scenarios), JSON.stringify(flags)];
   return db.transaction(async (sql) => {
-    await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
+    await sql(`select pg_advisory_xact_lock(hashtext('fleet.ranges'))`);
     const [{ id: stored } = { id: 0 }] = await sql<{ id: number }>(
       // Reuse a build only if it is the newest. A reverted build gets a new position in the history.
       `with same as (update fleet.builds set tarball = $4 where sha256 = $1 and id = (select max(id) from fleet.builds where package = $2) returning id),
@@ -136,9 +136,9 @@ export function submit(
       count: seeds && Math.ceil((seeds - at) / scenarios.length),
     }));
     await sql(
-      `insert into fleet.strands (campaign, scenario, first_seed, next_seed, end_seed)
+      `insert into fleet.ranges (campaign, scenario, first_seed, next_seed, end_seed)
        select $1, scenario, first, first, first + count from jsonb_to_recordset($2::text::jsonb) as requested (scenario text, count bigint),
-       lateral (select coalesce($3::bigint, (select max(next_seed) from fleet.strands where scenario = requested.scenario and count is null), 1) as first) f`,
+       lateral (select coalesce($3::bigint, (select max(next_seed) from fleet.ranges where scenario = requested.scenario and count is null), 1) as first) f`,
       id,
       JSON.stringify(mutants === null ? shares : [{ scenario: 'mutants', count: mutants.length }]),
       mutants === null ? from : 0,
@@ -163,20 +163,20 @@ export function submit(
  * Returns false if there is no such campaign.
  */
 export async function stop(sql: Sql, campaign: number): Promise<boolean> {
-  await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
+  await sql(`select pg_advisory_xact_lock(hashtext('fleet.ranges'))`);
   await sql(
     `with gone as (delete from fleet_queue.job where state < 'active' and (data ->> 'campaign')::int = $1 returning data)
-     update fleet.strands set next_seed = least(next_seed, (select min((data ->> 'from')::bigint) from gone where (data ->> 'strand')::int = id))
+     update fleet.ranges set next_seed = least(next_seed, (select min((data ->> 'from')::bigint) from gone where (data ->> 'range')::int = id))
      where campaign = $1`,
     campaign,
   );
-  await sql('update fleet.strands set end_seed = next_seed where campaign = $1', campaign);
+  await sql('update fleet.ranges set end_seed = next_seed where campaign = $1', campaign);
   return (
     (await sql('update fleet.campaigns set stopped = true where id = $1 returning id', campaign)).length > 0
   );
 }
 
-interface OpenStrand {
+interface OpenSeedRange {
   readonly id: number;
   readonly campaign: number;
   readonly first_seed: number;
@@ -193,46 +193,46 @@ interface OpenStrand {
   readonly is_finder: boolean;
 }
 
-function rankOf({ is_mutants, first_seed, next_seed, end_seed }: OpenStrand): number {
+function rankOf({ is_mutants, first_seed, next_seed, end_seed }: OpenSeedRange): number {
   if (is_mutants) return ranks.mutants;
   return next_seed === first_seed ? ranks.newBuild : end_seed === null ? ranks.forever : ranks.moreSeeds;
 }
 
 /**
- * Orders strands by rank. Finite campaigns go first, newest first. Unlimited campaigns share the remaining
+ * Orders ranges by rank. Finite campaigns go first, newest first. Unlimited campaigns share the remaining
  * capacity.
  */
-function byUrgency(a: OpenStrand, b: OpenStrand): number {
-  const age = ({ end_seed, campaign }: OpenStrand): number => (end_seed === null ? 0 : campaign);
+function byUrgency(a: OpenSeedRange, b: OpenSeedRange): number {
+  const age = ({ end_seed, campaign }: OpenSeedRange): number => (end_seed === null ? 0 : campaign);
   return rankOf(b) - rankOf(a) || age(b) - age(a) || a.turn - b.turn || a.id - b.id;
 }
 
 async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
-  const strands = await sql<OpenStrand>(`
+  const ranges = await sql<OpenSeedRange>(`
     select s.*, batch_ms * done / nullif(wall_ms, 0) as fitting, mutants is not null as is_mutants, scenario in (
-      select scenario from fleet.failures join fleet.strands found on found.id = strand where last_seen > now() - interval '1 day') as is_finder
-    from fleet.strands s join fleet.campaigns c on c.id = campaign where end_seed is null or next_seed < end_seed`);
-  // A new strand starts near the current pass value, so that it does not monopolize the queue.
-  const latest = strands.reduce(
+      select scenario from fleet.failures join fleet.ranges found on found.id = range where last_seen > now() - interval '1 day') as is_finder
+    from fleet.ranges s join fleet.campaigns c on c.id = campaign where end_seed is null or next_seed < end_seed`);
+  // A new range starts near the current pass value, so that it does not monopolize the queue.
+  const latest = ranges.reduce(
     (most, { turn, end_seed }) => (end_seed === null ? Math.max(most, turn) : most),
     0,
   );
-  const [jobs, moved]: [[number, Batch][], Set<OpenStrand>] = [[], new Set()];
+  const [jobs, moved]: [[number, Batch][], Set<OpenSeedRange>] = [[], new Set()];
   while (jobs.length < wanted) {
-    const [strand] = strands.filter(({ next_seed, end_seed }) => next_seed !== end_seed).sort(byUrgency);
-    if (strand === undefined) break;
-    const { id, campaign, next_seed: from, end_seed, fitting, is_mutants } = strand;
+    const [range] = ranges.filter(({ next_seed, end_seed }) => next_seed !== end_seed).sort(byUrgency);
+    if (range === undefined) break;
+    const { id, campaign, next_seed: from, end_seed, fitting, is_mutants } = range;
     const count = is_mutants
       ? 1
       : Math.min(Math.max(1, fitting ?? 4), batchSeedsMax, (end_seed ?? Infinity) - from);
-    jobs.push([rankOf(strand), { kind: 'seeds', campaign, strand: id, from, count }]);
-    strand.next_seed += count;
-    strand.turn = Math.max(strand.turn, latest - 1) + (strand.is_finder ? 1 / failingScenarioWeight : 1);
-    moved.add(strand);
+    jobs.push([rankOf(range), { kind: 'seeds', campaign, range: id, from, count }]);
+    range.next_seed += count;
+    range.turn = Math.max(range.turn, latest - 1) + (range.is_finder ? 1 / failingScenarioWeight : 1);
+    moved.add(range);
   }
   await enqueue(db, sql, jobs);
   await sql(
-    `update fleet.strands s set next_seed = m.next_seed, turn = m.turn
+    `update fleet.ranges s set next_seed = m.next_seed, turn = m.turn
      from jsonb_to_recordset($1::text::jsonb) as m (id int, next_seed bigint, turn float8) where s.id = m.id`,
     JSON.stringify([...moved]),
   );
@@ -256,7 +256,7 @@ export async function take(db: Database): Promise<Job | 'done' | null> {
   if (job !== null) return job;
   const isDone = await db.transaction(async (sql) => {
     const [planner] = await sql<{ mine: boolean }>(
-      `select pg_try_advisory_xact_lock(hashtext('fleet.strands')) as mine`,
+      `select pg_try_advisory_xact_lock(hashtext('fleet.ranges')) as mine`,
     );
     if (planner?.mine !== true) return false;
     const before = await countJobs(sql);
@@ -289,7 +289,7 @@ export function finish(db: Database, { id }: Job, write: (sql: Sql) => Promise<u
 }
 
 /** The settings for running one scenario's seeds in a campaign. */
-export interface Strand extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' | 'mutants'> {
+export interface SeedRange extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' | 'mutants'> {
   readonly id: number;
   readonly scenario: string;
   readonly build: number;
@@ -297,13 +297,13 @@ export interface Strand extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' |
   readonly stopped: boolean;
 }
 
-export async function strandOf(sql: Sql, id: number): Promise<Strand> {
-  const [strand] = await sql<Strand>(
+export async function seedRangeOf(sql: Sql, id: number): Promise<SeedRange> {
+  const [range] = await sql<SeedRange>(
     `select s.id, scenario, scenarios, flags, seeds, mutants, stopped, build, package
-     from fleet.strands s join fleet.campaigns c on c.id = campaign join fleet.builds b on b.id = build where s.id = $1`,
+     from fleet.ranges s join fleet.campaigns c on c.id = campaign join fleet.builds b on b.id = build where s.id = $1`,
     id,
   );
-  return strand as Strand;
+  return range as SeedRange;
 }
 
 export type Result = Pick<
@@ -317,7 +317,7 @@ export const storable = (text: string): string => text.replace(/[\0\p{Surrogate}
 export async function record(
   db: Database,
   sql: Sql,
-  strand: Strand,
+  range: SeedRange,
   machine: string,
   results: readonly Result[],
 ): Promise<void> {
@@ -327,19 +327,19 @@ export async function record(
   const causes = new Map<string, Result[]>();
   for (const result of results) {
     for (const goal of [...result.reached, ...result.missed])
-      add(goals, `${strand.scenario}: ${goal}`, Number(result.reached.includes(goal)));
+      add(goals, `${range.scenario}: ${goal}`, Number(result.reached.includes(goal)));
     for (const [site, times] of Object.entries(result.failpoints ?? {})) add(failpoints, site, times);
     for (const { signature } of result.failures.slice(0, 1))
       causes.set(signature, [...(causes.get(signature) ?? []), result]);
   }
   // Take the locks in sorted order to avoid deadlocks between workers.
   for (const [, failed] of [...causes].sort(([a], [b]) => (a < b ? -1 : 1)))
-    await recordFailure(db, sql, strand, failed);
+    await recordFailure(db, sql, range, failed);
   await sql(
     `with seeds as (insert into fleet.results select seed, $1, passed, digest from jsonb_to_recordset($2::text::jsonb) as r (seed bigint, passed boolean, digest text)),
      batch as (insert into fleet.batches (machine, seeds, wall_ms, goals, failpoints) values ($3, $4::int, $5::int, $6::text::jsonb, $7::text::jsonb))
-     update fleet.strands set done = done + $4::int, wall_ms = wall_ms + $5::int, failed = failed + $8 where id = $1`,
-    strand.id,
+     update fleet.ranges set done = done + $4::int, wall_ms = wall_ms + $5::int, failed = failed + $8 where id = $1`,
+    range.id,
     JSON.stringify(results, ['seed', 'passed', 'digest']),
     machine,
     results.length,
@@ -357,14 +357,14 @@ export async function record(
 async function recordFailure(
   db: Database,
   sql: Sql,
-  strand: Strand,
+  range: SeedRange,
   failed: readonly Result[],
 ): Promise<void> {
   const {
     seed,
     failures: [failure = { signature: '', id: '', message: '' }],
   } = failed[0] as Result;
-  const cause = [strand.package, storable(failure.signature), strand.build, failed.length];
+  const cause = [range.package, storable(failure.signature), range.build, failed.length];
   await sql(`select pg_advisory_xact_lock(hashtext('fleet.failures'), hashtext($1))`, cause[1]);
   const known = await sql(
     `update fleet.failures set seeds = seeds + $4, last_seen = now(), last_build = greatest(last_build, $3) where id = (
@@ -373,11 +373,11 @@ async function recordFailure(
   );
   if (known.length > 0) return;
   const made = await sql<{ id: number }>(
-    'insert into fleet.failures (package, signature, last_build, seeds, sentence, strand, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
+    'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
     ...cause,
     storable(formatViolation(failure)),
-    strand.id,
+    range.id,
     Number(seed),
   );
-  await enqueueTasks(db, sql, ...made.map(({ id }): FailureTask => ({ kind: 'examine', failure: id })));
+  await enqueueTasks(db, sql, ...made.map(({ id }): FailureTask => ({ kind: 'investigate', failure: id })));
 }

@@ -23,9 +23,9 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
   const rows = await sql<
     Omit<FleetFailure, 'reproduce'> & { scenario: string; seed: number; flags: string[] }
   >(
-    `select f.id, sentence as message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
+    `select f.id, message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
-     from fleet.failures f join fleet.strands s on s.id = strand join fleet.campaigns c on c.id = campaign
+     from fleet.failures f join fleet.ranges s on s.id = range join fleet.campaigns c on c.id = campaign
      where f.id = coalesce($1, f.id) order by closed_by is not null, f.id desc limit ${limits.failures}`,
     only,
   );
@@ -54,10 +54,10 @@ export function reportOf(db: Database): Promise<FleetReport> {
         select machine as name, (sum(seeds) * 3600 / extract(epoch from max(ended) - min(ended - wall_ms * interval '1 ms')))::bigint as "seedsPerHour"
         from fleet.batches where ended > now() - interval '1 hour' group by machine order by machine`),
       campaigns: await sql<CampaignRow>(`
-        select c.id, name as build, trouble as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
+        select c.id, name as build, last_error as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
           case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state
         from fleet.campaigns c join fleet.builds b on b.id = build,
-          lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.strands where campaign = c.id) s
+          lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.ranges where campaign = c.id) s
         order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`),
       failures: await failuresOf(sql),
       goals: await totals('goals'),

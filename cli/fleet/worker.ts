@@ -24,8 +24,8 @@ import {
   enqueueTasks,
   stop,
   storable,
-  type Strand,
-  strandOf,
+  type SeedRange,
+  seedRangeOf,
   take,
 } from './queue.ts';
 import { failureLines, failuresOf } from './report.ts';
@@ -51,7 +51,7 @@ const nothing: ResultWriter = () => Promise.resolve();
 interface Failure {
   readonly id: number;
   readonly signature: string;
-  readonly strand: number;
+  readonly range: number;
   readonly seed: number;
 }
 
@@ -160,18 +160,18 @@ export class FleetWorker {
       throw new UsageError(`this machine's disk is full, so its jobs go to others: ${reason}`);
     this.settings.log(reason);
     if (data.kind !== 'seeds') {
-      if (retryCount < (data.kind === 'tell' ? notifyTriesMax : triesMax)) return null;
-      return data.kind === 'examine'
-        ? (sql) => enqueueTasks(this.db, sql, { ...data, kind: 'tell' })
+      if (retryCount < (data.kind === 'notify' ? notifyTriesMax : triesMax)) return null;
+      return data.kind === 'investigate'
+        ? (sql) => enqueueTasks(this.db, sql, { ...data, kind: 'notify' })
         : nothing;
     }
-    const [noted] = await this.sql<{ troubles: number }>(
-      'update fleet.campaigns set trouble = $2, troubles = troubles + 1 where id = $1 returning troubles',
+    const [noted] = await this.sql<{ error_count: number }>(
+      'update fleet.campaigns set last_error = $2, error_count = error_count + 1 where id = $1 returning error_count',
       data.campaign,
       reason,
     );
     const isHopeless =
-      error instanceof BuildHashMismatchError || Math.min(retryCount, noted?.troubles ?? 0) >= triesMax;
+      error instanceof BuildHashMismatchError || Math.min(retryCount, noted?.error_count ?? 0) >= triesMax;
     return isHopeless ? (sql) => stop(sql, data.campaign) : null;
   }
 
@@ -186,15 +186,15 @@ export class FleetWorker {
     return ready;
   }
 
-  private async runBatch({ strand: id, from, count }: Batch): Promise<ResultWriter> {
-    const strand = await strandOf(this.sql, id);
-    if (strand.stopped) return nothing;
-    const { scenario, flags, mutants } = strand;
-    const build = await this.build(strand.build);
+  private async runBatch({ range: id, from, count }: Batch): Promise<ResultWriter> {
+    const range = await seedRangeOf(this.sql, id);
+    if (range.stopped) return nothing;
+    const { scenario, flags, mutants } = range;
+    const build = await this.build(range.build);
     const results =
       mutants === null
         ? await build.swarm([scenario, ...flags, `--from=${from}`, `--seeds=${count}`])
-        : [await tryMutant(build, strand, from)];
+        : [await tryMutant(build, range, from)];
     if (results.length !== count)
       throw new Error(`${scenario}: expected ${count} results of its build, got ${results.length}`);
     const failed = results.filter(({ passed }) => !passed).length;
@@ -203,20 +203,20 @@ export class FleetWorker {
         ? `${scenario} ${from} to ${from + count - 1}: ${failed === 0 ? 'passed' : `${failed} failed`}`
         : `${mutants[from]}: ${failed === 0 ? 'not found' : 'found'}`,
     );
-    return (sql) => record(this.db, sql, strand, this.settings.machine, results);
+    return (sql) => record(this.db, sql, range, this.settings.machine, results);
   }
 
   // --- failures
 
   private async runTask({ kind, failure: id, build = 0 }: FailureTask): Promise<ResultWriter> {
-    if (kind === 'tell') return this.notify(id);
+    if (kind === 'notify') return this.notify(id);
     const [failure] = (await this.sql<Failure>(
-      'select id, signature, strand, seed from fleet.failures where id = $1',
+      'select id, signature, range, seed from fleet.failures where id = $1',
       id,
     )) as [Failure];
-    const strand = await strandOf(this.sql, failure.strand);
-    if (kind === 'examine') return this.examine(failure, strand);
-    const isThere = await this.reproduces(build, failure, strand);
+    const range = await seedRangeOf(this.sql, failure.range);
+    if (kind === 'investigate') return this.investigate(failure, range);
+    const isThere = await this.reproduces(build, failure, range);
     if (isThere === null) return nothing;
     if (isThere)
       return (sql) =>
@@ -233,7 +233,7 @@ export class FleetWorker {
   private async reproduces(
     id: number,
     { seed, signature }: Failure,
-    { scenario, flags }: Strand,
+    { scenario, flags }: SeedRange,
   ): Promise<boolean | null> {
     const build = await this.build(id);
     const shows = async (seeds: number): Promise<boolean> => {
@@ -248,30 +248,30 @@ export class FleetWorker {
     }
   }
 
-  private async examine(failure: Failure, strand: Strand): Promise<ResultWriter> {
+  private async investigate(failure: Failure, range: SeedRange): Promise<ResultWriter> {
     const history = (
       await this.sql<{ id: number }>(
         'select id from fleet.builds where package = $1 order by id',
-        strand.package,
+        range.package,
       )
     ).map(({ id }) => id);
-    let [good, bad] = [-1, history.indexOf(strand.build)];
+    let [good, bad] = [-1, history.indexOf(range.build)];
     while (bad - good > 1) {
       const middle = (good + bad) >> 1;
-      if (await this.reproduces(history[middle] ?? 0, failure, strand)) bad = middle;
+      if (await this.reproduces(history[middle] ?? 0, failure, range)) bad = middle;
       else good = middle;
     }
-    const build = await this.build(strand.build);
+    const build = await this.build(range.build);
     // Shrinking fails for a run that threw, which has no trace.
     const shrunk = await build
       .shrink([
-        strand.scenario,
-        ...strand.flags,
+        range.scenario,
+        ...range.flags,
         `--seed=${failure.seed}`,
         `--time=${this.settings.shrinkMs}ms`,
       ])
       .catch(() => null);
-    const newest = history.filter((id) => id > strand.build).slice(-1);
+    const newest = history.filter((id) => id > range.build).slice(-1);
     return async (sql) => {
       await sql(
         'update fleet.failures set first_bad = $2, shrunk = $3::text::jsonb, trace = $4 where id = $1',
@@ -283,7 +283,7 @@ export class FleetWorker {
       await enqueueTasks(
         this.db,
         sql,
-        { kind: 'tell', failure: failure.id },
+        { kind: 'notify', failure: failure.id },
         ...newest.map((id): FailureTask => ({ kind: 'recheck', failure: failure.id, build: id })),
       );
     };
@@ -318,7 +318,7 @@ export class FleetWorker {
 
 async function tryMutant(
   build: UnpackedBuild,
-  { scenarios, flags, seeds }: Strand,
+  { scenarios, flags, seeds }: SeedRange,
   mutant: number,
 ): Promise<Result> {
   const runs = await build.swarm(

@@ -29,9 +29,9 @@ const nsPerLine = 1_000_000;
 export function historyTimeline(
   name: string,
   recorded: ParsedHistory,
-  judgement: HistoryCheckResult,
+  result: HistoryCheckResult,
 ): RunFile | null {
-  const described = describeOperations(recorded, judgement.model);
+  const described = describeOperations(recorded, result.model);
   if (described.length === 0) return null;
   const clientOf = ({ client, process }: Operation<unknown, unknown>): string =>
     client ?? `process ${process}`;
@@ -59,7 +59,7 @@ export function historyTimeline(
     const text = trace.string(JSON.stringify({ description: response }));
     trace.add(Kind.return, lane, rows.get(operation.id) ?? -1, operation.id, status, 0, text);
   }
-  return { info: infoOf(name, judgement, lanes, trace, described), trace };
+  return { info: infoOf(name, result, lanes, trace, described), trace };
 }
 
 function describeOperations(recorded: ParsedHistory, model: string): readonly DescribedOperation[] {

@@ -51,6 +51,7 @@ export const authenticateResponse = messageSchema('etcdserverpb.AuthenticateResp
   header,
   token: string(2),
 });
+/** etcd's AuthenticateResponse: the token for later requests. */
 export interface AuthenticateResponse extends MessageOf<typeof authenticateResponse> {}
 
 export const userAddRequest = messageSchema('etcdserverpb.AuthUserAddRequest', {

@@ -19,6 +19,10 @@ export const grpcCodes = {
   UNAUTHENTICATED: 16,
 } as const;
 
+/**
+ * A numeric gRPC status code, such as 14 for UNAVAILABLE.
+ * @useDeclaredType
+ */
 export type GrpcCode = (typeof grpcCodes)[keyof typeof grpcCodes];
 
 /**
@@ -130,7 +134,9 @@ export type ErrorName = keyof typeof specs;
 
 /** The error branch of ClientResponse. Plain data, equal by value. */
 export interface ErrorResponse {
+  /** Distinguishes an error from a successful response. */
   readonly kind: 'error';
+  /** The gRPC status code that etcd returns for this error. */
   readonly code: GrpcCode;
   /** Clients match this string exactly. */
   readonly message: string;

@@ -31,6 +31,7 @@ export const responseHeader = messageSchema('etcdserverpb.ResponseHeader', {
   revision: int64(3),
   raft_term: uint64(4),
 });
+/** etcd's ResponseHeader: the responding member, its raft term and the store's revision. */
 export interface ResponseHeader extends MessageOf<typeof responseHeader> {}
 /** The first field of every response. */
 export const header = message<ResponseHeader>(1, responseHeader);
@@ -75,6 +76,7 @@ export const rangeRequest = messageSchema('etcdserverpb.RangeRequest', {
   min_create_revision: optional(int64(12)),
   max_create_revision: optional(int64(13)),
 });
+/** etcd's RangeRequest: reads `key`, or the keys in [`key`, `range_end`). */
 export interface RangeRequest extends MessageOf<typeof rangeRequest> {}
 
 export const rangeResponse = messageSchema('etcdserverpb.RangeResponse', {
@@ -85,6 +87,7 @@ export const rangeResponse = messageSchema('etcdserverpb.RangeResponse', {
   /** The number of keys in the range, ignoring the limit and the revision filters. */
   count: int64(4),
 });
+/** etcd's RangeResponse: the matching pairs in `kvs`, and their total `count`. */
 export interface RangeResponse extends MessageOf<typeof rangeResponse> {}
 
 export const putRequest = messageSchema('etcdserverpb.PutRequest', {
@@ -99,12 +102,14 @@ export const putRequest = messageSchema('etcdserverpb.PutRequest', {
   /** If true, keeps the current lease. Fails if the key does not exist. */
   ignore_lease: optional(bool(6)),
 });
+/** etcd's PutRequest: writes one key. */
 export interface PutRequest extends MessageOf<typeof putRequest> {}
 
 export const putResponse = messageSchema('etcdserverpb.PutResponse', {
   header,
   prev_kv: optional(message(2, keyValue)),
 });
+/** etcd's PutResponse. It has `prev_kv` only if the request set `prev_kv`. */
 export interface PutResponse extends MessageOf<typeof putResponse> {}
 
 export const deleteRangeRequest = messageSchema('etcdserverpb.DeleteRangeRequest', {
@@ -113,6 +118,7 @@ export const deleteRangeRequest = messageSchema('etcdserverpb.DeleteRangeRequest
   range_end: optional(bytes(2)),
   prev_kv: optional(bool(3)),
 });
+/** etcd's DeleteRangeRequest: deletes `key`, or the keys in [`key`, `range_end`). */
 export interface DeleteRangeRequest extends MessageOf<typeof deleteRangeRequest> {}
 
 export const deleteRangeResponse = messageSchema('etcdserverpb.DeleteRangeResponse', {
@@ -120,6 +126,7 @@ export const deleteRangeResponse = messageSchema('etcdserverpb.DeleteRangeRespon
   deleted: int64(2),
   prev_kvs: repeated(message(3, keyValue)),
 });
+/** etcd's DeleteRangeResponse: `deleted` counts the removed keys. */
 export interface DeleteRangeResponse extends MessageOf<typeof deleteRangeResponse> {}
 
 const compareResult = enumSchema('etcdserverpb.Compare.CompareResult', [
@@ -135,6 +142,10 @@ const compareTarget = enumSchema('etcdserverpb.Compare.CompareTarget', [
   'VALUE',
   'LEASE',
 ]);
+/**
+ * The operator of a txn's comparison.
+ * @useDeclaredType
+ */
 export type CompareResult = (typeof compareResult.names)[number];
 export type CompareTarget = (typeof compareTarget.names)[number];
 
@@ -219,6 +230,7 @@ function unknownCompare(
     : { ...version, result: 'LESS', version: 0 };
 }
 
+/** One operation of a txn. */
 export type RequestOp =
   | { readonly kind: 'range'; readonly range: RangeRequest }
   | { readonly kind: 'put'; readonly put: PutRequest }
@@ -266,6 +278,7 @@ export const txnRequest = messageSchema('etcdserverpb.TxnRequest', {
   success: repeated(message(2, requestOp)),
   failure: repeated(message(3, requestOp)),
 });
+/** etcd's TxnRequest: atomically runs `success` if every `compare` holds, and `failure` otherwise. */
 export interface TxnRequest extends MessageOf<typeof txnRequest> {}
 
 /**
@@ -281,6 +294,7 @@ export function txnsIn(txn: TxnRequest): readonly TxnRequest[] {
   return found;
 }
 
+/** The response to one operation of a txn. */
 export type ResponseOp =
   | { readonly kind: 'range'; readonly range: RangeResponse }
   | { readonly kind: 'put'; readonly put: PutResponse }
@@ -322,6 +336,7 @@ export const txnResponse = messageSchema('etcdserverpb.TxnResponse', {
   /** One response per operation of the chosen branch, in the same order. */
   responses: repeated(message(3, responseOp)),
 });
+/** etcd's TxnResponse: whether the comparisons held, and one response per operation that ran. */
 export interface TxnResponse extends MessageOf<typeof txnResponse> {}
 
 export const compactionRequest = messageSchema('etcdserverpb.CompactionRequest', {
@@ -335,4 +350,5 @@ export interface CompactionRequest extends MessageOf<typeof compactionRequest> {
 export const compactionResponse = messageSchema('etcdserverpb.CompactionResponse', {
   header,
 });
+/** etcd's CompactionResponse. It has only a header. */
 export interface CompactionResponse extends MessageOf<typeof compactionResponse> {}

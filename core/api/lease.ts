@@ -32,6 +32,7 @@ export const leaseGrantResponse = messageSchema('etcdserverpb.LeaseGrantResponse
   /** Never set. etcd returns a gRPC error instead. */
   error: string(4),
 });
+/** etcd's LeaseGrantResponse: the lease's `ID` and its granted `TTL` in seconds. */
 export interface LeaseGrantResponse extends MessageOf<typeof leaseGrantResponse> {}
 
 export const leaseRevokeRequest = messageSchema('etcdserverpb.LeaseRevokeRequest', {
@@ -42,6 +43,7 @@ export interface LeaseRevokeRequest extends MessageOf<typeof leaseRevokeRequest>
 export const leaseRevokeResponse = messageSchema('etcdserverpb.LeaseRevokeResponse', {
   header,
 });
+/** etcd's LeaseRevokeResponse. It has only a header. */
 export interface LeaseRevokeResponse extends MessageOf<typeof leaseRevokeResponse> {}
 
 /** Sent on a gRPC stream, on which each request gets exactly one response. */
@@ -56,6 +58,7 @@ export const leaseKeepAliveResponse = messageSchema('etcdserverpb.LeaseKeepAlive
   /** The new TTL in seconds, or 0 if the lease does not exist. */
   TTL: int64(3),
 });
+/** etcd's LeaseKeepAliveResponse: the lease's new `TTL` in seconds. */
 export interface LeaseKeepAliveResponse extends MessageOf<typeof leaseKeepAliveResponse> {}
 
 export const leaseTimeToLiveRequest = messageSchema('etcdserverpb.LeaseTimeToLiveRequest', {
@@ -74,6 +77,7 @@ export const leaseTimeToLiveResponse = messageSchema('etcdserverpb.LeaseTimeToLi
   grantedTTL: int64(4),
   keys: repeated(bytes(5)),
 });
+/** etcd's LeaseTimeToLiveResponse: the remaining `TTL` in seconds, or -1 if the lease does not exist. */
 export interface LeaseTimeToLiveResponse extends MessageOf<typeof leaseTimeToLiveResponse> {}
 
 /** Lists all leases. */

@@ -77,6 +77,7 @@ export const defragmentResponse = messageSchema('etcdserverpb.DefragmentResponse
   /** etcd omits the header. */
   header: optional(header),
 });
+/** etcd's DefragmentResponse. It has no data. */
 export interface DefragmentResponse extends MessageOf<typeof defragmentResponse> {}
 
 /** Hashes the whole backend. Two members agree only while no write or compaction is in progress. */

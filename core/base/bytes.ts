@@ -6,6 +6,7 @@ import { AssertionError } from './assert.ts';
  * and leaves through UTF-8.
  */
 declare const byteStringBrand: unique symbol;
+/** An etcd key or value: a string with one byte per character. Convert with `bytes` and `text`. */
 export type ByteString = string & { readonly [byteStringBrand]: true };
 
 export const emptyBytes = new Uint8Array(0);

@@ -14,18 +14,22 @@ const BTree = typeof namespace.default === 'function' ? namespace.default : name
 export class SortedMap<Key extends string, Value> {
   private readonly tree = new BTree<Key, Value>(undefined, compareStrings);
 
+  /** The number of entries. */
   get size(): number {
     return this.tree.size;
   }
 
+  /** Returns the key's value, or undefined if the key is absent. */
   get(key: Key): Value | undefined {
     return this.tree.get(key);
   }
 
+  /** Adds an entry, or replaces the key's value. */
   set(key: Key, value: Value): void {
     this.tree.set(key, value);
   }
 
+  /** Removes an entry. Returns false if the key was absent. */
   delete(key: Key): boolean {
     return this.tree.delete(key);
   }

@@ -47,7 +47,10 @@ import type { Event, WatchCreateRequest } from '../store/watch/messages.ts';
 export interface EtcdClient {
   /** This client's random source, for scripts' choices and backoff. */
   readonly random: Random;
-  /** The injected bugs that are enabled in recipes using this client. */
+  /**
+   * The injected bugs that are enabled in recipes using this client.
+   * @internal
+   */
   readonly bugs: BugSwitches;
 
   /** Sends any API request. A write that may have been applied is never retried. */
@@ -55,10 +58,18 @@ export interface EtcdClient {
 
   /** Reads one key, or a range if `range_end` is set. */
   get(key: ByteString, options?: GetOptions): Task<Outcome<RangeResponse>>;
+  /** Sends a RangeRequest. `get` is the shorthand. */
   range(request: RangeRequest, options?: CallOptions): Task<Outcome<RangeResponse>>;
+  /** Writes one key. */
   put(key: ByteString, value: ByteString, options?: PutOptions): Task<Outcome<PutResponse>>;
+  /** Deletes one key, or a range if the options have `range_end`. */
   delete(key: ByteString, options?: DeleteOptions): Task<Outcome<DeleteRangeResponse>>;
+  /** Runs an atomic compare-then-act transaction. */
   txn(request: TxnRequest, options?: CallOptions): Task<Outcome<TxnResponse>>;
+  /**
+   * Discards the history before `revision`. With `physical`, the response waits until it is removed from
+   * disk.
+   */
   compact(revision: number, physical?: boolean): Task<Outcome<CompactionResponse>>;
 
   /**
@@ -69,9 +80,11 @@ export interface EtcdClient {
 
   /** Grants a lease. If `id` is absent or 0, the member chooses one. */
   leaseGrant(ttlSeconds: number, id?: LeaseId): Task<Outcome<LeaseGrantResponse>>;
+  /** Ends a lease and deletes its keys. */
   leaseRevoke(id: LeaseId): Task<Outcome<LeaseRevokeResponse>>;
   /** Renews the lease once. */
   leaseKeepAlive(id: LeaseId): Task<Outcome<LeaseKeepAliveResponse>>;
+  /** Reads a lease's remaining TTL. With `withKeys`, the response also lists the lease's keys. */
   leaseTimeToLive(id: LeaseId, withKeys?: boolean): Task<Outcome<LeaseTimeToLiveResponse>>;
   /** Starts renewing the lease in the background. `ttlSeconds` is the TTL from the grant response. */
   keepAlive(id: LeaseId, ttlSeconds: number): Task<LeaseKeeper>;
@@ -84,13 +97,16 @@ export interface EtcdClient {
    * rejects it.
    */
   authenticate(name: ByteString, password: ByteString): Task<Outcome<AuthenticateResponse>>;
+  /** Discards the credentials of `authenticate`, so that later requests are anonymous. */
   signOut(): Task;
 
+  /** Waits for `ms` milliseconds. */
   sleep(ms: number): Task;
   /** The client's own clock, integer nanoseconds since an arbitrary origin. */
   now(): Task<number>;
 }
 
+/** The options that every request accepts. */
 export interface CallOptions {
   /** Send only to this member, without failover. By default the balancer chooses. */
   readonly endpoint?: NodeId;
@@ -103,11 +119,14 @@ export interface CallOptions {
  * stale.
  */
 export type GetOptions = Omit<RangeRequest, 'key'> & CallOptions;
+/** Options of `put`: the other fields of a PutRequest, such as `lease`. */
 export type PutOptions = Omit<PutRequest, 'key' | 'value'> & CallOptions;
 
+/** Options of `delete`. */
 export interface DeleteOptions extends CallOptions {
   /** Absent or empty: this key alone. "\0": every key >= `key`. Otherwise keys in [key, range_end). */
   readonly range_end?: ByteString;
+  /** Whether the response includes the deleted pairs (default false). */
   readonly prev_kv?: boolean;
 }
 
@@ -138,6 +157,7 @@ export interface WatchHandle {
    * request.
    */
   progress(): Task;
+  /** Ends the watch. */
   cancel(): Task;
 }
 
@@ -160,7 +180,9 @@ export type WatchUpdate =
 
 /** Renews a lease in the background, every third of its TTL. */
 export interface LeaseKeeper {
+  /** The lease that is being renewed. */
   readonly lease: LeaseId;
+  /** Returns the current state. */
   state(): Task<KeeperState>;
   /** Waits until the lease is lost or the keeper is stopped. Returns null on timeout. */
   lost(timeoutMs: number): Task<KeeperState | null>;
@@ -168,6 +190,7 @@ export interface LeaseKeeper {
   stop(): Task;
 }
 
+/** The state of a lease that a `LeaseKeeper` renews. */
 export type KeeperState =
   /**
    * The lease is being renewed. It cannot expire before `untilNs` on the client's clock, barring clock drift.

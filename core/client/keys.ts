@@ -1,7 +1,8 @@
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
 
-/** `bytes` encodes a string as a UTF-8 key or value, and `text` decodes it. */
+/** Encodes a string as a UTF-8 key or value. */
 export const bytes: (text: string) => ByteString = fromText;
+/** Decodes a UTF-8 key or value. */
 export const text: (value: ByteString) => string = toText;
 
 /** The `range_end` that means unbounded. */

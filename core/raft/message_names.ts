@@ -26,5 +26,8 @@ export const messageTypeNames = [
   'MsgForgetLeader',
 ] as const;
 
-/** The name of a raft message type, such as `MsgApp`. */
+/**
+ * The name of a raft message type, such as `MsgApp`.
+ * @useDeclaredType
+ */
 export type MessageTypeName = (typeof messageTypeNames)[number];

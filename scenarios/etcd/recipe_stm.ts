@@ -1,7 +1,12 @@
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { Task } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
-import { type Committed, type Isolation, transact, type Transaction } from '../../core/client/recipes/stm.ts';
+import {
+  type StmCommit,
+  type Isolation,
+  transact,
+  type StmTransaction,
+} from '../../core/client/recipes/stm.ts';
 import { checkBalances, checkTransactions } from '../../sim/services/etcd/checkers/recipes/transactions.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -55,7 +60,7 @@ function* bankClient(client: WorkloadClient, isolations: readonly Isolation[]): 
 
 function noteCommit(
   client: WorkloadClient,
-  { revision, reads, writes, conflicts }: Committed<unknown>,
+  { revision, reads, writes, conflicts }: StmCommit<unknown>,
 ): void {
   const plain = reads.map(({ key, modRevision }) => ({ key: text(key), modRevision }));
   committed.note(client, { revision, reads: plain, writes: writes.map(text), conflicts });
@@ -70,14 +75,14 @@ function* openAccounts(client: WorkloadClient): Script {
   }
 }
 
-function* putMoney(txn: Transaction): Task<null> {
+function* putMoney(txn: StmTransaction): Task<null> {
   if ((yield* txn.get(accounts[0] as ByteString)) !== null) return null;
   for (const account of accounts) txn.put(account, bytes(String(startAmount)));
   return null;
 }
 
 /** Returns an empty list if the accounts do not exist yet. */
-function* readAll(txn: Transaction): Task<number[]> {
+function* readAll(txn: StmTransaction): Task<number[]> {
   const amounts: number[] = [];
   for (const account of accounts) {
     const amount = yield* txn.get(account);
@@ -86,7 +91,7 @@ function* readAll(txn: Transaction): Task<number[]> {
   return amounts;
 }
 
-function* transfer(txn: Transaction, from: ByteString, to: ByteString, amount: number): Task<null> {
+function* transfer(txn: StmTransaction, from: ByteString, to: ByteString, amount: number): Task<null> {
   const available = Number(text((yield* txn.get(from)) ?? bytes('0')));
   const there = yield* txn.get(to);
   if (available < amount || there === null) return null;

@@ -6,7 +6,7 @@
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { messageTypeName } from '../../core/raft/message.ts';
-import type { Step, Transaction as Recorded } from '../../sim/checkers/history/operation.ts';
+import type { TransactionStep, Transaction as Recorded } from '../../sim/checkers/history/operation.ts';
 import { virtualTime, plural } from '../../sim/checkers/linearizability/report.ts';
 import { isBroken, checkIsolation } from '../../sim/checkers/transactions/levels.ts';
 import { modelScenario, nodes, serialFaults, type ModelScenario } from './model_scenario.ts';
@@ -249,7 +249,7 @@ function lists(isolation: Isolation) {
   return function* (client: Client, router: Router): Script {
     client.note('begin', null);
     const transaction = yield* Transaction.begin(client, router);
-    const steps: Step[] = [];
+    const steps: TransactionStep[] = [];
     for (const key of client.random.shuffle(keys).slice(0, 3)) {
       const value = ((yield* transaction.get(key)) ?? []) as readonly number[];
       steps.push({ kind: 'read', key, value });
@@ -275,7 +275,7 @@ function transactionsIn({ notes }: Observed): Recorded[] {
     const open = found.get(id);
     if (topic === 'commit') {
       const call = { id, process: id, client: `c${client}`, callNs: notes[id]?.ns ?? 0, callSequence: id };
-      const input = { kind: 'txn', steps: data as Step[] } as const;
+      const input = { kind: 'txn', steps: data as TransactionStep[] } as const;
       found.set(id, { ...call, input, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
     } else if (topic === 'committed' && open !== undefined) {
       const outcome =

@@ -12,6 +12,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 
+/** An operation that `etcdTraffic` can perform. */
 export type EtcdChoice =
   | 'get'
   | 'list'
@@ -42,14 +43,18 @@ export const etcdMixes = {
   EtcdDelete: { put: 50, delete: 50 },
 } as const satisfies Readonly<Record<string, Weights<EtcdChoice>>>;
 
+/** Options of `etcdTraffic`. */
 export interface EtcdTrafficOptions extends TrafficOptions {
+  /** The weight of each operation, such as `etcdMixes.EtcdPut`. */
   readonly mix: Weights<EtcdChoice>;
+  /** The number of keys. Default: 10. */
   readonly keys: number;
   /**
    * The number of operations in a multi-op txn. About 10% are deletes, 40% reads and the rest puts, with at
    * least one put.
    */
   readonly txnOperations: number;
+  /** The TTL of the leases that `putWithLease` grants. Default: 5. */
   readonly leaseTtlSeconds: number;
   /** Called with the outcome of every operation, for scenarios that record some of them. */
   readonly onOutcome?: (client: WorkloadClient, choice: EtcdChoice, outcome: Outcome<unknown>) => void;
@@ -73,6 +78,12 @@ export const etcdTrafficRange = prefixRange(bytes(keyPrefix));
 /**
  * Returns the workload of etcd's robustness suite: current and historical reads, and all kinds of writes, on
  * a few keys (10 by default).
+ *
+ * @example
+ * import { scenario } from 'detcd';
+ * import { etcdMixes, etcdTraffic } from 'detcd/scenario';
+ *
+ * export default scenario({ workload: etcdTraffic({ mix: etcdMixes.EtcdPut, keys: 3 }) });
  */
 export function etcdTraffic(
   options: Partial<EtcdTrafficOptions> & Pick<EtcdTrafficOptions, 'mix'>,

@@ -7,11 +7,16 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 
-type KubernetesRead = 'get' | 'getStale' | 'getRev' | 'listStale' | 'listAndWatch';
-type KubernetesWrite = 'update' | 'delete' | 'create';
+/** A read that `kubernetesTraffic` can perform. */
+export type KubernetesRead = 'get' | 'getStale' | 'getRev' | 'listStale' | 'listAndWatch';
+/** A write that `kubernetesTraffic` can perform. */
+export type KubernetesWrite = 'update' | 'delete' | 'create';
 
+/** The operation weights of `kubernetesTraffic`. */
 export interface KubernetesMix {
+  /** The weight of each read, relative to the other reads. */
   readonly reads: Weights<KubernetesRead>;
+  /** The weight of each write, relative to the other writes. */
   readonly writes: Weights<KubernetesWrite>;
 }
 
@@ -27,7 +32,9 @@ export const kubernetesMixes = {
   },
 } as const satisfies Readonly<Record<string, KubernetesMix>>;
 
+/** Options of `kubernetesTraffic`. Defaults: 10 objects, 60% writes, pages of 4 and watches of 400 ms. */
 export interface KubernetesOptions extends TrafficOptions {
+  /** The operation weights, such as `kubernetesMixes.Kubernetes`. */
   readonly mix: KubernetesMix;
   /** The target number of objects. Writers create below half of it and delete above twice it. */
   readonly objects: number;
@@ -55,6 +62,12 @@ export const kubernetesRange = prefixRange(bytes(prefix));
 /**
  * Returns a workload that uses etcd as the Kubernetes API server does: optimistic txns on the mod revision,
  * and paged lists followed by watches.
+ *
+ * @example
+ * import { scenario } from 'detcd';
+ * import { kubernetesMixes, kubernetesTraffic } from 'detcd/scenario';
+ *
+ * export default scenario({ workload: kubernetesTraffic({ mix: kubernetesMixes.Kubernetes }) });
  */
 export function kubernetesTraffic(
   options: Partial<KubernetesOptions> & Pick<KubernetesOptions, 'mix'>,

@@ -13,12 +13,16 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
 
-type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
+/** An operation that `multiKeyTxns` can perform on a group of keys. */
+export type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
 
+/** Options of `multiKeyTxns`. */
 export interface MultiKeyOptions extends TrafficOptions {
+  /** The weight of each operation. Default: `write` 35, `read` 20 and the others 15. */
   readonly mix: Weights<MultiKeyChoice>;
   /** The number of key groups. */
   readonly groups: number;
+  /** The number of keys that one txn writes together. Default: 4. */
   readonly keysPerGroup: number;
 }
 
@@ -43,6 +47,12 @@ interface MixedGroup {
 /**
  * Returns a workload of multi-key txns, some of them nested. Use `checkMultiKeyTxns` to check that no client
  * saw a partial write.
+ *
+ * @example
+ * import { scenario } from 'detcd';
+ * import { checkMultiKeyTxns, multiKeyTxns } from 'detcd/scenario';
+ *
+ * export default scenario({ workload: multiKeyTxns({ groups: 2 }), check: checkMultiKeyTxns });
  */
 export function multiKeyTxns(options: Partial<MultiKeyOptions> = {}): Workload {
   return (client) => new MultiKeyTxns(client, { ...multiKeyDefaults, ...options }).run();
@@ -170,6 +180,7 @@ class MultiKeyTxns extends Traffic {
   }
 }
 
+/** Checks that no client of `multiKeyTxns` saw a partial write. Use it as a scenario's `check`. */
 export function checkMultiKeyTxns({ notes }: Observed): readonly PropertyReport[] {
   const reads = notes.filter(({ topic }) => topic === 'groups-read').length * readsPerNote;
   const mixed = notes.filter(({ topic }) => topic === 'mixed-group');

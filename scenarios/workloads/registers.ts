@@ -7,16 +7,23 @@ import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';
 
+/** Options of `registers`. `mixedRegisters` has typical values. */
 export interface RegistersOptions extends Partial<TrafficOptions> {
+  /** The number of keys. */
   readonly keys: number;
+  /** The mean time between a client's operations. */
   readonly pauseMeanMs: number;
-  /** The relative weight of each operation. */
+  /** The relative weight of gets. */
   readonly get: number;
+  /** The relative weight of puts. */
   readonly put: number;
+  /** The relative weight of compare-and-swap txns. */
   readonly compareAndSwap: number;
+  /** The relative weight of deletes. */
   readonly delete: number;
 }
 
+/** Options for `registers`: 5 keys, with 40% gets, 35% puts, 20% compare-and-swaps and 5% deletes. */
 export const mixedRegisters: RegistersOptions = {
   keys: 5,
   pauseMeanMs: 60,
@@ -31,6 +38,12 @@ export const mixedRegisters: RegistersOptions = {
  * Returns a workload that gets, puts, compare-and-swaps and deletes a few keys. Every written value is
  * unique, so a read identifies the write that it saw. A swap expects the value that its client last saw, so
  * some swaps succeed and some fail.
+ *
+ * @example
+ * import { scenario } from 'detcd';
+ * import { mixedRegisters, registers } from 'detcd/scenario';
+ *
+ * export default scenario({ clients: 4, workload: registers({ ...mixedRegisters, keys: 2 }) });
  */
 export function registers(options: RegistersOptions): Workload {
   return amongAnyCalls({ ...trafficDefaults, ...options }, (client) => registerClient(client, options));

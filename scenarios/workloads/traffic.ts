@@ -10,6 +10,7 @@ import type { Goal } from '../../sim/run/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 
+/** Controls when a client starts its operations. */
 export interface PaceOptions {
   /**
    * The load model (Schroeder, Wierman, Harchol-Balter, "Open Versus Closed"). Default: `closed`.
@@ -29,6 +30,7 @@ export interface PaceOptions {
   readonly waitingMax: number;
 }
 
+/** The default pace: a closed loop with a mean pause of 40 ms. */
 export const paceDefaults: PaceOptions = { loop: 'closed', pauseMeanMs: 40, waitingMax: 16 };
 
 /** The topic under which a client logs the number of arrivals dropped since its last operation. */
@@ -95,6 +97,7 @@ export type KeyChoice =
    */
   | { readonly kind: 'hotSpot'; readonly hotKeys: number; readonly hotPercent: number };
 
+/** Picks every key with the same probability. */
 export const uniformKeys: KeyChoice = { kind: 'uniform' };
 
 /**
@@ -178,6 +181,7 @@ export function pickWeighted<Choice extends string>(random: RandomStream, weight
 
 /** The options shared by all traffic workloads: pacing and key distribution. */
 export interface TrafficOptions extends PaceOptions {
+  /** The distribution from which clients pick keys. Default: uniform. */
   readonly keyChoice: KeyChoice;
   /** The percentage of clients that send random requests from the whole API instead (any_calls.ts). */
   readonly anyCallsPer100: number;
@@ -228,8 +232,11 @@ export abstract class Traffic {
   }
 }
 
+/** A workload and the number of clients that run it. See `roles`. */
 export interface Role {
+  /** The number of clients with this role. */
   readonly clients: number;
+  /** The workload that each of these clients runs. */
   readonly workload: Workload;
 }
 

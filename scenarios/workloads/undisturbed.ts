@@ -16,6 +16,10 @@ const waitMsMax = 300;
 
 type KeyCalls = Pick<WorkloadClient, 'get' | 'put' | 'delete' | 'compareAndSwap'>;
 
+/**
+ * Returns a `registers` workload that records every failed or slow request for `checkUndisturbed`. Use it
+ * only in scenarios without member faults.
+ */
 export function undisturbed(options: RegistersOptions): Workload {
   return (client) => {
     // Ignore requests until one succeeds, because they wait or fail until a leader is elected.
@@ -67,6 +71,7 @@ function describeDisturbance(client: number, { error, ...call }: Disturbance): S
       });
 }
 
+/** Reports each failed or slow request of an `undisturbed` client. Use it as a scenario's `check`. */
 export function checkUndisturbed({ notes }: Observed): readonly PropertyReport[] {
   const found = notes.filter(({ topic }) => topic === 'disturbed');
   return [

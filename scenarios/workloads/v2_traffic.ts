@@ -12,9 +12,11 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
+/** Options of `v2Traffic`. */
 export interface V2TrafficOptions {
   /** The number of members. Each client rotates through them. */
   readonly members: number;
+  /** The mean time between a client's operations. */
   readonly pauseMeanMs: number;
   /** The percentage of writes with a TTL of 1 or 2 seconds. */
   readonly ttlPer100: number;
@@ -24,6 +26,7 @@ export interface V2TrafficOptions {
   readonly keys?: readonly string[];
 }
 
+/** An operation that `v2Traffic` can perform. */
 export type V2Choice = Exclude<V2Request['kind'], 'expire'>;
 
 const usualMix: Weights<V2Choice> = {
@@ -52,6 +55,15 @@ export const halvingsMax = 4;
 /**
  * Returns a workload that reads, writes and compares a few v2 nodes. Two of them are in a directory that is
  * repeatedly deleted and recreated.
+ *
+ * @example
+ * import { scenario } from 'detcd';
+ * import { checkV2Traffic, v2Traffic } from 'detcd/scenario';
+ *
+ * export default scenario({
+ *   workload: v2Traffic({ members: 3, pauseMeanMs: 50, ttlPer100: 10 }),
+ *   check: checkV2Traffic,
+ * });
  */
 export function v2Traffic(options: V2TrafficOptions): Workload {
   const { members, pauseMeanMs } = options;

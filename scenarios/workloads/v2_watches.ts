@@ -15,16 +15,21 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
+/** Options of `v2Watcher`. */
 export interface V2WatcherOptions {
   /** The number of members that a watcher can connect to. */
   readonly members: number;
+  /** The path of the node to watch. */
   readonly key: string;
+  /** Whether to watch the node's descendants too. */
   readonly recursive: boolean;
+  /** Whether one request delivers many events, instead of one. */
   readonly stream: boolean;
   /** The longest time that the watcher spends processing an event. */
   readonly pauseMsMax: number;
   /** The number of events per 1,000 after which the watcher pauses for `absenceMs`. */
   readonly absencesPer1000: number;
+  /** The length of each such pause. */
   readonly absenceMs: number;
 }
 

@@ -5,9 +5,11 @@ import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 
+/** Options of `watchReaders`. */
 export interface WatchReaderOptions {
-  /** The key range to watch. */
+  /** The start of the key range to watch. */
   readonly key: ByteString;
+  /** The exclusive end of the key range. */
   readonly range_end: ByteString;
   /** Watches start up to this many revisions before or after the current one. Default: 100. */
   readonly offsetMax: number;
@@ -109,7 +111,9 @@ function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: n
   for (const watch of watches) yield* watch.cancel();
 }
 
+/** Options of `compactor`. */
 export interface CompactorOptions {
+  /** The pause between compactions. Default: 200. */
   readonly intervalMs: number;
   /**
    * Compactions may request revisions up to this far beyond the current one, which must be rejected. Default:
@@ -124,6 +128,7 @@ export interface CompactorOptions {
  */
 const compactorDefaults: CompactorOptions = { intervalMs: 200, beyond: 5 };
 
+/** Returns a workload that repeatedly compacts the store at a random revision. */
 export function compactor(options: Partial<CompactorOptions> = {}): Workload {
   return (client) => compact(client, { ...compactorDefaults, ...options });
 }

@@ -51,7 +51,7 @@ import { transactionRecipes } from '../services/etcd/checkers/recipes/transactio
 import { checkSessions, sessionGuarantees } from '../services/etcd/checkers/sessions.ts';
 import { PackedHistory } from '../services/etcd/checkers/store/packed_history.ts';
 import { checkWholeStore } from '../services/etcd/checkers/store/without_revisions.ts';
-import { checkLevel, levelNames, type Picture } from '../checkers/transactions/levels.ts';
+import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import type { StructuredMessage } from '../base/message.ts';
@@ -166,25 +166,34 @@ function describeOtherFile(first: string): string {
 }
 
 /** The result of checking a recorded history. The verdict is `unknown` if the search ran out of budget. */ export interface HistoryCheckResult {
+  /** The file format that was detected, such as `Jepsen's EDN`. */
   readonly form: ParsedHistory['form'];
+  /** The name of the model that the history was checked against. */
   readonly model: string;
+  /** `unknown` is not a pass. */
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
+  /** The number of operations in the history. */
   readonly operations: number;
+  /** The result for each property that was checked. */
   readonly checks: readonly HistoryCheck[];
+  /** The violations found. Empty unless the verdict is `violation`. */
   readonly violations: readonly HistoryViolation[];
   /** For each key, a linearization of its operations. Empty if none was found. */
   readonly order?: LinearizabilityReport['linearizations'];
 }
 
 /** The fields that all checkers report for a violation. `data` is the machine-readable explanation. */
-interface HistoryViolation extends StructuredMessage {
+export interface HistoryViolation extends StructuredMessage {
+  /** The stable id of the violated property. */
   readonly id: string;
+  /** Further lines of explanation. */
   readonly details: readonly StructuredMessage[];
+  /** The machine-readable explanation. Its shape depends on the checker. */
   readonly data: unknown;
   /** The ids of the operations involved. The first is the one that cannot be linearized. */
   readonly operations?: readonly number[];
   /** A drawing of the dependency cycle between transactions. */
-  readonly picture?: Picture;
+  readonly picture?: CycleDiagram;
 }
 
 /** Options of `checkRecording` and `checkStream`. */ export interface HistoryCheckOptions extends Budget {
@@ -196,6 +205,7 @@ interface HistoryViolation extends StructuredMessage {
 
 /** Thrown when a history cannot be checked, because it is empty or does not fit the model. */
 export class HistoryCheckError extends Error {
+  /** Always `HistoryCheckError`. */
   override readonly name = 'HistoryCheckError';
 }
 

@@ -41,7 +41,11 @@ export type { RunOverrides, WrittenFiles };
  * UsageError for an invalid option.
  *
  * @example
- * machines: { etcd: etcd({ members: 3 }), worker: node('./worker.ts', { env: { ETCD: 'etcd:2379' } }) }
+ * import { etcd, node, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { etcd: etcd({ members: 3 }), worker: node('./worker.ts', { env: { ETCD: 'etcd:2379' } }) },
+ * });
  */
 export function etcd(options: EtcdOptions = {}): EtcdService {
   return withGateway(etcdCluster(options));
@@ -74,10 +78,13 @@ const shrinkOptionsSchema = z
 export interface Run {
   /** Whether every guarantee held. */
   readonly passed: boolean;
+  /** The violated guarantees. Empty if the run passed. */
   readonly violations: readonly Violation[];
+  /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
+  /** The run's virtual duration, and its counts of operations, messages and faults. */
   readonly summary: RunSummary;
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
@@ -89,7 +96,7 @@ export interface Run {
 }
 
 /** The result of `replay`. */
-export interface Replayed extends Run {
+export interface ReplayedRun extends Run {
   /** Lines that describe the first difference from the recorded run. Empty if the runs are identical. */
   readonly differences: readonly string[];
 }
@@ -108,7 +115,10 @@ export interface ShrunkRun extends Run {
  * Runs a scenario from a seed and checks it. Throws UsageError if the scenario or an option is invalid.
  *
  * @example
- * const { passed, violations } = run({ machines: { api: node('./api.ts') } }, { seed: 7 });
+ * import { node, run } from 'detcd';
+ *
+ * const result = run({ machines: { api: node('./api.ts') } }, { seed: 7 });
+ * if (!result.passed) result.save('runs/api-7');
  */
 export function run<Of extends Machines = DefaultMachines, Primary extends string = string>(
   scenario: Runnable<Of, Primary>,
@@ -124,9 +134,13 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
  * `run` or `shrink`, or the path of a trace. Pass `scenario` for a trace whose scenario is not built in.
  * Throws UsageError if the trace is unreadable or its scenario is missing.
  *
- * @example const { differences } = replay('runs/lock-7/trace.detcd', './lock.ts');
+ * @example
+ * import { replay } from 'detcd';
+ *
+ * const { differences } = replay('runs/lock-7/trace.detcd', './lock.ts');
+ * console.log(differences.join('\n'));
  */
-export function replay(recorded: Run | string, scenario?: Runnable): Replayed {
+export function replay(recorded: Run | string, scenario?: Runnable): ReplayedRun {
   const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
   const replayed = runScenario(request);
   const differences = replayed.info.digest === file.info.digest ? [] : differenceLines(file, replayed);
@@ -138,7 +152,11 @@ export function replay(recorded: Run | string, scenario?: Runnable): Replayed {
  * It stops after `timeMs` of wall time (default 60,000). `failed` and `scenario` are as for `replay`. Throws
  * ShrinkError if the run has no violation, and UsageError for invalid input.
  *
- * @example const { steps } = shrink(run(lock, { seed: 7 }));
+ * @example
+ * import { run, shrink } from 'detcd';
+ *
+ * const result = run('./lock.ts', { seed: 7 });
+ * if (!result.passed) console.log(shrink(result, { timeMs: 10_000 }).steps.join('\n'));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
   const { timeMs = 60_000, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
@@ -158,6 +176,11 @@ const { test: jestTest } = globalThis as {
 /**
  * Declares a simulation test in Jest, or in node:test if Jest is not running. See `SimTest` for its
  * behaviour. Under vitest it throws UsageError: import `simTest` from `detcd/vitest` instead.
+ *
+ * @example
+ * import { etcd, simTest } from 'detcd';
+ *
+ * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
 export const simTest: SimTest = simTestOf(jestTest === undefined ? 'node' : 'jest', (name, timeout, body) => {
   if (process.env['VITEST'] !== undefined)

@@ -23,6 +23,7 @@ const traceFileName = 'trace.detcd';
 const timelineFileName = 'timeline.html';
 
 /** The paths of the files that `save` wrote. */ export interface WrittenFiles {
+  /** The path of `trace.detcd`, which `replay` and `shrink` accept. */
   readonly trace: string;
   /** The path of the HTML timeline, or null if the viewer has not been built. */
   readonly timeline: string | null;

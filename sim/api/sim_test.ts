@@ -66,6 +66,7 @@ export type Corpus = Readonly<Record<string, readonly string[]>>;
 
 /** A seed failed, or a goal was never reached. The message has the command that reproduces it. */
 export class SimTestError extends Error {
+  /** Always `SimTestError`. */
   override readonly name = 'SimTestError';
 }
 
@@ -80,6 +81,8 @@ const goalSeedsMin = 10;
  * `runs/`. DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
  *
  * @example
+ * import { etcd, node, simTest, unique } from 'detcd';
+ *
  * simTest('an invoice is charged once', {
  *   machines: { etcd: etcd(), worker: node('./worker.ts', { count: 3 }) },
  *   seeds: 200,

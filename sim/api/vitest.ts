@@ -10,7 +10,11 @@ export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
 /**
  * Declares a vitest test that runs a scenario with many seeds. See `SimTest` for its behaviour and errors.
  *
- * @example simTest('stays available', { machines: { etcd: etcd() }, seeds: 20 });
+ * @example
+ * import { etcd } from 'detcd';
+ * import { simTest } from 'detcd/vitest';
+ *
+ * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
 export const simTest: SimTest = simTestOf('vitest', (name, timeout, body) =>
   it(name, { timeout }, ({ task }) => body(task.file.filepath)),

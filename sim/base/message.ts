@@ -16,6 +16,7 @@ export type MessageField = string | number | boolean | null | StructuredMessage 
 export interface StructuredMessage {
   /** Identifies the template, such as `raft/two-leaders`. It does not change when the wording does. */
   readonly messageId: string;
+  /** The values of the message's placeholders, by name. */
   readonly fields: Readonly<Record<string, MessageField>>;
   /** The English text. */
   readonly message: string;

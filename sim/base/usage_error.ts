@@ -7,6 +7,7 @@ export type FieldPath = readonly PropertyKey[];
  * Invalid input. The message names the field, the problem and the fix, and is shown without a stack trace.
  */
 export class UsageError extends Error {
+  /** `UsageError`, or the name of a subclass. */
   override readonly name: string = 'UsageError';
   /** The invalid field. Empty if the error is not about one field. */
   readonly path: FieldPath;

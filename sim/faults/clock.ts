@@ -62,10 +62,6 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   shrink: (action) => smaller(action.ppm, 10).map((ppm) => ({ ...action, ppm })),
   line: (action) => `clockDrift(${action.member}, ${action.ppm})`,
   verbs: {
-    /**
-     * Makes the machine's clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The limit
-     * is 500,000 either way. 0 ends the drift.
-     */
     clockDrift(this: VerbHost, member: MachineRef, ppm: number): void {
       this.inject({ kind: 'clockDrift', member, ppm });
     },
@@ -100,9 +96,6 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
     ),
   line: (action) => `freezeClock(${action.member})`,
   verbs: {
-    /**
-     * Freezes the machine's clock until `thawClock`. The process keeps running, but none of its timers fire.
-     */
     freezeClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockFreeze', member });
     },
@@ -176,10 +169,6 @@ const clockStep = fault('clockStep', {
   shrink: (action) => smaller(action.byNs, 1000).map((byNs) => ({ ...action, byNs })),
   line: (action) => `clockStep(${action.member}, ${action.byNs / nsPerMs})`,
   verbs: {
-    /**
-     * Steps the machine's wall clock forward by `ms`, or back if `ms` is negative. Monotonic time and timers
-     * are not affected.
-     */
     clockStep(this: VerbHost, member: MachineRef, ms: number): void {
       checkArguments('clockStep', { ms }, { ms: stepMs });
       this.inject({ kind: 'clockStep', member, byNs: Math.round(ms * nsPerMs) });

@@ -33,6 +33,7 @@ const faultFamilies = [
  * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
  * - `service`: the services' own faults that have a `draw`.
+ * @useDeclaredType
  */
 export type FaultFamily = (typeof faultFamilies)[number];
 
@@ -68,10 +69,15 @@ interface Disruption {
  * Returns the default fault script. Throws UsageError for an invalid option.
  *
  * @example
- * *nemesis(nemesis) {
- *   nemesis.clockDrift('worker-1', 100_000);
- *   yield* defaultNemesis({ faults: ['kill', 'pause'], machines: ['worker'] })(nemesis);
- * }
+ * import { defaultNemesis, node, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { worker: node('./worker.ts', { count: 2 }) },
+ *   *nemesis(nemesis) {
+ *     nemesis.clockDrift('worker-1', 100_000);
+ *     yield* defaultNemesis({ faults: ['kill', 'pause'], machines: ['worker'] })(nemesis);
+ *   },
+ * });
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
   const { faults = faultFamilies, machines } = checkInput(nemesisOptionsSchema, options, 'nemesis');

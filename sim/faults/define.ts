@@ -42,7 +42,9 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
  * A fault type returned by `defineFault`. List it in a service's `faults` and pass it to `nemesis.inject`.
  */
 export interface CustomFault<Kind extends string = string, Of extends Fields = Fields> extends AnyFaultType {
+  /** The fault's name in the fault schedule. */
   readonly kind: Kind;
+  /** The fault's parameters. */
   readonly fields: Of;
 }
 
@@ -71,15 +73,17 @@ const definitionSchema = z.strictObject({
  * UsageError for an invalid definition.
  *
  * @example
- * const evict = defineFault({
+ * import { defineFault, field } from 'detcd';
+ *
+ * // List it in the service's `faults`, and give the service's instance `faultContext: caches`.
+ * // A nemesis then calls `nemesis.inject(evict, { machine: 'cache-2' })`.
+ * export const evict = defineFault({
  *   kind: 'evict',
  *   fields: { machine: field.machine },
- *   apply: (caches: Map<number, Cache>, { machine }) => caches.get(machine)?.clear(),
+ *   apply: (caches: Map<number, Set<string>>, { machine }) => caches.get(machine)?.clear(),
  *   describe: ({ machine }, nameOf) => `evict the cache of ${nameOf(machine)}`,
  *   draw: (_, { machine }) => ({ machine }),
  * });
- * // The service has `faults: [evict]`, and its instance has `faultContext: caches`. nemesis.inject(evict, {
- * machine: 'cache-2' });
  */
 export function defineFault<const Kind extends string, Of extends Fields, Context>(
   definition: FaultDefinition<Kind, Of, Context>,

@@ -128,10 +128,6 @@ const disk = fault('disk', {
     return action.lyingSync ? null : `slowDisk(${action.member}, ${change})`;
   },
   verbs: {
-    /**
-     * Sets a machine's fsync latency, in ms. With `under`, only files in that folder are affected, and all
-     * other files get the default latency.
-     */
     slowDisk(
       this: VerbHost,
       member: MachineRef,
@@ -295,19 +291,11 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
   shrink: (action) => withoutOne(action.faults).map((faults) => ({ ...action, faults })),
   line: (action, literal) => `diskFaults(${action.member}, ${literal(action.faults)})`,
   verbs: {
-    /**
-     * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
-     * `{}` clears them all. Returns false if the fault atlas vetoes the change.
-     *
-     * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless
-     * `mediaUnder` names another folder.
-     */
     diskFaults(this: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
       checkInput(settingsInputSchema, faults, 'diskFaults');
       return setDiskFaults(this, member, faults);
     },
 
-    /** Limits a disk to its current usage plus `spareBytes`. The disk's other faults stay active. */
     fillDisk(this: VerbHost, member: MachineRef, spareBytes = 0): boolean {
       checkArguments('fillDisk', { spareBytes }, { spareBytes: z.int() });
       const { faults, usedSpaceBytes } = this.disk(member);
@@ -332,7 +320,6 @@ const diskStall = fault('diskStall', { member: aMachine })({
     ),
   line: (action) => `stallDisk(${action.member})`,
   verbs: {
-    /** Stalls the machine's disk: no sync completes until `releaseDisk`. */
     stallDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskStall', member });
     },
@@ -381,11 +368,9 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
 
 /** The options of `rotDisk`: where to flip bits, and how many. */
 export interface BitRotOptions {
-  /**
-   * The file to corrupt. If omitted, a file below the folder `under` is chosen. `under` defaults to the
-   * service's `mediaFolder`, and '' means anywhere.
-   */
+  /** The file to corrupt (default: a random file below `under`). */
   readonly file?: string;
+  /** The folder to choose a file from (default: the service's `mediaFolder`). '' means anywhere. */
   readonly under?: string;
   /** How many bits to flip, all in one sector (default 1). */
   readonly bits?: number;
@@ -467,10 +452,6 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   },
   shrink: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
   verbs: {
-    /**
-     * Flips bits in one durable sector of a file, or of any file in a folder. Returns false if there is no
-     * such sector or the fault atlas vetoes the fault.
-     */
     rotDisk(this: VerbHost, member: MachineRef, place: BitRotOptions = {}): boolean {
       checkInput(rotPlace, place, 'rotDisk');
       const drawn = drawBits(
@@ -527,10 +508,6 @@ const diskSwap = fault('diskSwap', { members: pair })({
     ),
   line: (action) => `swapDisks(${action.members.join(', ')})`,
   verbs: {
-    /**
-     * Swaps the disks of two machines that are down. Returns false if either is running or the fault atlas
-     * vetoes the fault.
-     */
     swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
       for (const each of [one, two]) powerOff(this, each);
       return this.inject({ kind: 'diskSwap', members: [one, two] });
@@ -563,10 +540,6 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
     ),
   line: (action) => `wipeDisk(${action.member})`,
   verbs: {
-    /**
-     * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running
-     * or the fault atlas vetoes the fault.
-     */
     wipeDisk(this: VerbHost, member: MachineRef): boolean {
       powerOff(this, member);
       return this.inject({ kind: 'diskWipe', member });

@@ -33,55 +33,92 @@ export interface FaultType<Kind extends string, Of extends Fields, Verbs, Contex
 
 /** The behaviour of a fault type: everything except its name and fields. */
 export interface FaultRules<Action, Verbs, Context> {
-  /** The fault's description in docs/reference/faults.md. */
+  /**
+   * The fault's description in docs/reference/faults.md.
+   * @internal
+   */
   readonly does?: string;
-  /** Whether the fault applies in the current state. Must have no side effects. */
+  /**
+   * Whether the fault applies in the current state. Must have no side effects.
+   * @internal
+   */
   permits?(world: Context, action: Action): boolean;
   /**
    * Returns the damage to members' copies of the log. The fault is injected only if the fault atlas allows
    * that damage.
+   * @internal
    */
   harms?(world: Context, action: Action): Harm | null;
-  /** Injects the fault. `cause` is the trace event that records it. */
+  /**
+   * Injects the fault. `cause` is the trace event that records it.
+   * @internal
+   */
   apply(world: Context, action: Action, cause: number): void;
   /**
    * Set if the action only annotates the run, such as a script's note. It has no effect, and its own kind of
    * trace event.
+   * @internal
    */
   readonly isAnnotation?: true;
-  /** Set if the action sends a request and breaks nothing. The viewer draws it as a note. */
+  /**
+   * Set if the action sends a request and breaks nothing. The viewer draws it as a note.
+   * @internal
+   */
   readonly isRequest?: true;
   /**
    * Returns the actions of this kind that heal the links and clients in the recovery phase. `restoresMachine`
    * does the same for one machine.
+   * @internal
    */
   restores?(world: Context): readonly Action[];
+  /** @internal */
   restoresMachine?(machine: Machine): readonly Action[];
-  /** Describes the action for reports: `crash n2, unsynced writes are lost`. */
+  /**
+   * Describes the action for reports: `crash n2, unsynced writes are lost`.
+   * @internal
+   */
   describe(action: Action, nameOf: NameOf): StructuredMessage;
-  /** Returns the timeline label for all actions of this kind that happen at the same time. */
+  /**
+   * Returns the timeline label for all actions of this kind that happen at the same time.
+   * @internal
+   */
   flag?(actions: readonly [Action, ...Action[]], nameOf: NameOf): FaultLabel;
-  /** Whether the action ends a fault. The viewer draws it as a repair. */
+  /**
+   * Whether the action ends a fault. The viewer draws it as a repair.
+   * @internal
+   */
   repairs?(action: Action): boolean;
   /**
    * Returns shrink candidates, simplest first. Shrinking must terminate: no candidate may lead back to
    * `action`.
+   * @internal
    */
   shrink?(action: Action): readonly Action[];
   /**
    * Formats the action as a nemesis call, such as `crash(2, 'drop')`. Returns null if no method expresses it.
+   * @internal
    */
   line?(action: Action, literal: (value: unknown) => string): string | null;
-  /** Draws a random action for the default nemesis. Returns null if none applies right now. */
+  /**
+   * Draws a random action for the default nemesis. Returns null if none applies right now.
+   * @internal
+   */
   draw?(world: Context, options: DrawOptions): Action | null;
-  /** The methods that this fault type adds to the nemesis. */
+  /**
+   * The methods that this fault type adds to the nemesis.
+   * @internal
+   */
   readonly verbs?: Verbs;
-  /** Returns the entries that the viewer's fault menu offers for a target. */
+  /**
+   * Returns the entries that the viewer's fault menu offers for a target.
+   * @internal
+   */
   menu?(target: MenuTarget): readonly MenuEntry<Action>[];
 }
 
 /** The inputs of `draw`. */
 export interface DrawOptions {
+  /** The nemesis's random stream. */
   readonly random: RandomStream;
   /** The machine of the fault's service that the nemesis has chosen. */
   readonly machine: number;
@@ -92,9 +129,11 @@ export interface AnyAction {
   readonly kind: string;
 }
 
-/** A fault type of any kind. Its methods must only be given actions of that kind. */
+/** A fault type of any kind. `defineFault` creates one. */
 export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
+  /** The fault's name in the fault schedule. */
   readonly kind: string;
+  /** The fault's parameters. */
   readonly fields: Fields;
 }
 
@@ -171,7 +210,9 @@ interface MachineClock {
 
 /** Damage to the copies of these members. */
 export interface Harm {
+  /** The kinds of damage that the fault may cause. */
   readonly kinds: readonly DamageKind[];
+  /** The numbers of the affected machines. */
   readonly members: readonly number[];
 }
 
@@ -195,7 +236,9 @@ export interface DiskPolicy {
   changed?(member: number): void;
   /** Called after a stall has ended. */
   released?(member: number): void;
+  /** Called after a machine's disk was replaced with an empty one. */
   wiped?(member: number): void;
+  /** Called after two machines' disks were swapped. */
   swapped?(one: number, two: number): void;
 }
 
@@ -220,14 +263,19 @@ export interface VerbHost {
 
 /** A read-only view of a machine's disk for fault scripts. */
 export interface DiskView {
+  /** The active fault settings. */
   readonly faults: DiskFaultSettings;
+  /** The current fsync latency. */
   readonly latency: DiskLatency;
+  /** Whether the disk is stalled, so that no sync completes. */
   readonly stalled: boolean;
+  /** The space that the files occupy. */
   readonly usedSpaceBytes: number;
   /** Whether a sync has failed and the page cache still serves the data that it did not persist. */
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
+  /** Whether the disk has writes that a power loss could lose. */
   hasUnsynced(): boolean;
   /** Returns the files that have durable contents, sorted by path. */
   durableFiles(): readonly { readonly path: string; readonly bytes: number }[];

@@ -32,8 +32,11 @@ export interface ReferenceMapper {
 
 /** A field that names machines. A script passes an `Input`, and the fault schedule has a `Value`. */
 export interface Reference<Value, Input = Value> {
+  /** The schema of the recorded value. */
   readonly schema: z.ZodType<Value>;
+  /** @internal */
   readonly target: ReferenceTarget;
+  /** @internal */
   replace(value: Input, mapper: ReferenceMapper): Value | undefined;
 }
 
@@ -100,17 +103,30 @@ export function checkArguments<Name extends string>(
     if (!type.safeParse(values[name as Name]).success) checkInput(z.object({ [name]: type }), values, verb);
 }
 
-/** Field types for `defineFault`. Any zod schema of JSON data is a field type, too. */
-export const field = {
+/** The type of `field`. */
+export interface FieldTypes {
   /** One machine of the service that has the fault. */
-  machine: aMember,
+  readonly machine: Reference<number, MachineRef>;
   /** Several machines of the service that has the fault. */
-  machines: memberList,
+  readonly machines: Reference<readonly number[], MachineList>;
   /** A whole number in a range, both ends included. */
+  readonly integer: (min: number, max?: number) => z.ZodNumber;
+  /** True or false. */
+  readonly boolean: z.ZodBoolean;
+  /** Any string. */
+  readonly string: z.ZodString;
+  /** One of the given strings. */
+  readonly oneOf: <const Name extends string>(...names: Name[]) => z.ZodType<Name>;
+}
+
+/** Field types for `defineFault`. Any zod schema of JSON data is a field type, too. */
+export const field: FieldTypes = {
+  machine: aMember,
+  machines: memberList,
   integer: wholeNumber,
   boolean: z.boolean(),
   string: z.string(),
-  oneOf: <const Name extends string>(...names: readonly Name[]): z.ZodType<Name> => z.enum(names),
+  oneOf: (...names) => z.enum(names),
 };
 
 const schemas = new WeakMap<Fields, z.ZodType>();

@@ -21,7 +21,6 @@ import {
   type DrawOptions,
   type FaultWorld,
   type VerbHost,
-  type VerbsOf,
   verbsOf,
 } from './fault.ts';
 import {
@@ -34,6 +33,7 @@ import {
   type MachineRef,
   mapReferences,
 } from './fields.ts';
+import type { FaultMethods } from './methods.ts';
 import { genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
@@ -46,7 +46,9 @@ export interface GroupView {
   readonly spares: readonly number[];
   /** Returns the running leader with the highest term, or 0. */
   leader(): number;
+  /** Whether the member considers itself the leader, even if it has been replaced. */
   believesItLeads(member: number): boolean;
+  /** Whether the member is a non-voting learner. */
   isLearner(member: number): boolean;
   /** Returns a member's commit index. If omitted, every member counts as caught up. */
   commitIndex?(member: number): number;
@@ -58,6 +60,7 @@ export interface RandomFault {
   readonly group: string;
   /** Draws the fault's parameters and injects it. */
   inject(options: DrawOptions): void;
+  /** Ends the fault. */
   heal(): void;
 }
 
@@ -90,14 +93,15 @@ const repetitions = z.union([aCount, z.literal(Infinity)]);
 
 /** The base class that holds the methods of the generic fault types. */
 class GenericVerbs {
+  /** The script's random stream. Draw every random choice from it. */
   readonly random: RandomStream;
 
   constructor(random: RandomStream) {
     this.random = random;
   }
 }
-Object.assign(GenericVerbs.prototype, verbsOf(genericFaults));
-const WithVerbs = GenericVerbs as new (random: RandomStream) => GenericVerbs & VerbsOf<typeof genericFaults>;
+Object.assign(GenericVerbs.prototype, verbsOf(genericFaults) satisfies FaultMethods);
+const WithVerbs = GenericVerbs as new (random: RandomStream) => GenericVerbs & FaultMethods;
 
 /**
  * Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service.
@@ -106,6 +110,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
+  /** @internal */
   constructor(host: NemesisHost, group: GroupView, random: RandomStream) {
     super(random);
     this.host = host;
@@ -153,7 +158,10 @@ export class Nemesis extends WithVerbs implements VerbHost {
     });
   }
 
-  /** Returns a machine's name and group. */
+  /**
+   * Returns a machine's name and group.
+   * @internal
+   */
   lane(machine: MachineRef): Lane {
     return this.host.lanes[this.machine(machine)] as Lane;
   }
@@ -179,6 +187,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
 
   // --- queries
 
+  /** The machine numbers of the primary service's members. */
   get members(): readonly number[] {
     // Return a copy, because an untyped script could sort it in place.
     return [...this.group.members];
@@ -205,14 +214,17 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return isUp || booting;
   }
 
+  /** Whether the machine's process is paused. */
   isPaused(member: MachineRef): boolean {
     return this.host.machine(this.machine(member)).paused;
   }
 
+  /** Whether the member is a non-voting learner. */
   isLearner(member: MachineRef): boolean {
     return this.groupOf(member)?.isLearner(this.machine(member)) ?? false;
   }
 
+  /** Returns a read-only view of the machine's disk. */
   disk(member: MachineRef): DiskView {
     return this.host.machine(this.machine(member)).disk;
   }
@@ -235,6 +247,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return this.host.randomFaults;
   }
 
+  /** Returns all members except the leader, including those that are down. */
   followers(): number[] {
     const leader = this.leader();
     return this.members.filter((member) => member !== leader);
@@ -282,6 +295,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
 
   // --- waits and annotations
 
+  /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   sleep(ms: number): Script {
     return sleep(ms);
   }
@@ -292,6 +306,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     return sleep(this.random.between(lowMs, highMs));
   }
 
+  /** Waits until `condition` holds. Returns false if `timeoutMs` passes first. Call it with `yield*`. */
   until(condition: () => boolean, timeoutMs: number): Script<boolean> {
     checkArguments('until', { condition, timeoutMs }, { condition: syncFunction, timeoutMs: aTimeout });
     return until(condition, timeoutMs);
@@ -513,6 +528,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
     this.freezeClock(member);
   }
 
+  /** Thaws the machine's clock and resumes its process. */
   unsuspend(member: MachineRef): void {
     this.thawClock(member);
     this.resume(member);

@@ -132,10 +132,6 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
   line: (action, literal) =>
     `partitionOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
-    /**
-     * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
-     * stays open.
-     */
     partitionOneWay(
       this: VerbHost,
       from: MachineList,
@@ -183,10 +179,6 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   line: (action, literal) =>
     `hold(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
-    /**
-     * Holds all messages from `from` to `to`, or only raft messages of the given types, until `release` or
-     * `heal`.
-     */
     hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('hold', { types }, { types: only });
       this.inject({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
@@ -217,6 +209,10 @@ const releases = {
   ),
   lost: faultLabel(msg('fault/release-lost', 'lose')),
 } as const;
+/**
+ * What happens to held messages when `letThrough` releases them.
+ * @useDeclaredType
+ */
 export type ReleaseOrder = keyof typeof releases;
 
 /** The options of `letThrough`: which held messages to release, and how. */
@@ -290,7 +286,6 @@ const letThrough = fault('letThrough', {
     return `letThrough(${literal(from)}, ${literal(to)}, ${literal({ how, only: types, first })})`;
   },
   verbs: {
-    /** Delivers the messages that are held from `from` to `to`. The links keep holding new messages. */
     letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
       checkInput(letThroughChoice, choice, 'letThrough');
       const { how = 'inOrder', ...rest } = choice;
@@ -331,7 +326,6 @@ const release = fault('release', { from: endpointList, to: endpointList })({
   shrink: (action) => fewerEnds(action),
   line: (action, literal) => `release(${literal(action.from)}, ${literal(action.to)})`,
   verbs: {
-    /** Ends partitions and holds on these links, and delivers the held messages. */
     release(this: VerbHost, from: MachineList, to: MachineList): void {
       this.inject({ kind: 'release', from, to });
     },
@@ -384,7 +378,9 @@ function describeRates({
 
 /** `LinkParameters` with delays in ms. */
 export interface LinksChange extends Partial<Omit<LinkParameters, 'delayMinNs' | 'delayMeanNs'>> {
+  /** The minimum one-way delay. */
   readonly delayMinMs?: number;
+  /** The mean of the exponential delay that is added to the minimum. */
   readonly delayMeanMs?: number;
 }
 
@@ -432,10 +428,6 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     return `links(${literal({ ...rates, ...delays })})`;
   },
   verbs: {
-    /**
-     * Changes every link from now on. An absent setting is that of the scenario's `links`, so `{}` restores
-     * them. Probabilities are per message, in parts per 10,000.
-     */
     links(this: VerbHost, change: LinksChange): void {
       checkInput(linksChange, change, 'links');
       const usual = this.usualLinks;
@@ -491,7 +483,9 @@ function describeSettings(settings: LinkSettings): StructuredMessage[] {
 
 /** `LinkSettings` with delays in ms. */
 export interface LinkChange extends Omit<LinkSettings, 'delayMinNs' | 'delayMeanNs'> {
+  /** The minimum one-way delay. */
   readonly delayMinMs?: number;
+  /** The mean of the exponential delay that is added to the minimum. */
   readonly delayMeanMs?: number;
 }
 
@@ -533,11 +527,6 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
     return `link(${literal(action.from)}, ${literal(action.to)}, ${literal(change)})`;
   },
   verbs: {
-    /**
-     * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters
-     * follow the other links, so `{}` removes the override. Probabilities are per message, in parts per
-     * 10,000. Delays are in ms.
-     */
     link(this: VerbHost, from: MachineList, to: MachineList, change: LinkChange): void {
       checkInput(linkChange, change, 'link');
       const { delayMinMs, delayMeanMs, ...rest } = change;
@@ -596,7 +585,6 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
   line: (action, literal) =>
     `clog(${literal(action.from)}, ${literal(action.to)}, ${action.forNs / nsPerMs})`,
   verbs: {
-    /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
     clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
       checkArguments('clog', { forMs }, { forMs: aDuration });
       this.inject({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });

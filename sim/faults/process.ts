@@ -62,12 +62,6 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   line: (action, literal) =>
     `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
   verbs: {
-    /**
-     * Simulates a power loss. For SIGKILL, use `kill`.
-     *
-     * If the disk has lied about a sync, unsynced writes are dropped instead of torn. Tearing them would
-     * leave a corrupt database, while a lying disk is only meant to leave a stale one.
-     */
     crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
       if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
@@ -117,10 +111,6 @@ const restart = fault('restart', { member: aMachine })({
   repairs: () => true,
   line: (action) => `restart(${action.member})`,
   verbs: {
-    /**
-     * Starts a machine that is down. Returns false if the fault atlas vetoes the start, as it may for a wiped
-     * disk. If the page cache still serves data from a failed sync, the machine is power-cycled first.
-     */
     restart(this: VerbHost, member: MachineRef): boolean {
       if (this.isUp(member)) return true;
       if (this.disk(member).hidesLoss) this.inject({ kind: 'crash', member, mode: 'drop' });
@@ -186,7 +176,6 @@ const stop = fault('stop', { member: aMachine })({
     faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `stop(${action.member})`,
   verbs: {
-    /** Sends SIGTERM: the process exits after syncing everything. Returns false if it is not running. */
     stop(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'stop', member });
     },
@@ -208,10 +197,6 @@ const kill = fault('kill', { member: aMachine })({
     faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `kill(${action.member})`,
   verbs: {
-    /**
-     * Sends SIGKILL: the process ends at once and the machine keeps running. Returns false if the process is
-     * not running.
-     */
     kill(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'kill', member });
     },

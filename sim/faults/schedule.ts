@@ -56,7 +56,9 @@ type ActionIn<Of> = Of extends {
   ? ActionOf<Kind, Names>
   : never;
 
-/** A fault of a known kind, without its time. */
+/**
+ * A fault without its time: its `kind`, and the parameters that docs/reference/faults.md lists for that kind.
+ */
 export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
 
 /** One entry of a fault schedule: a fault and the time at which it is injected. */

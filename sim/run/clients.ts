@@ -35,6 +35,7 @@ export interface Client {
   readonly number: number;
   /** The members of the primary service: 1, 2, ... */
   readonly members: readonly number[];
+  /** The client's own random stream. */
   readonly random: RandomStream;
   /** True when the script should finish. Only with `windDownMs`. */
   readonly over: boolean;
@@ -52,6 +53,7 @@ export interface Client {
    * output.
    */
   readonly fetch: (url: string, options?: FetchOptions) => Script<RequestResult<HttpResponse>>;
+  /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   readonly sleep: (ms: number) => Script;
   /** Records plain data for the scenario's checks. */
   readonly note: (topic: string, data: unknown) => void;

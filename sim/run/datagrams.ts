@@ -10,6 +10,7 @@ import { type World, WorldEvent } from './world.ts';
  * Thrown when a simulated program misuses its host, for example by sending a value that is not plain data.
  */
 export class ProgramError extends Error {
+  /** Always `ProgramError`. */
   override readonly name = 'ProgramError';
 }
 

@@ -27,6 +27,7 @@ export interface FaultHooks<Verbs = unknown> {
    * set).
    */
   readonly groupView?: GroupView;
+  /** Limits the damage that disk faults may do (default: no limit). */
   readonly diskPolicy?: DiskPolicy;
   /**
    * Whether the service tags its messages with raft's types, so that `only` can select them (default false).

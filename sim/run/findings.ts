@@ -32,9 +32,16 @@ const evidenceMax = 6;
  * record. It throws on a duplicate or a missing value, so the check fails whether or not it returns the
  * result.
  *
- * @example check: ({ logs }) => unique(logs('charged'), 'invoice')
+ * @example
+ * import { node, scenario, unique } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { worker: node('./worker.ts', { count: 3 }) },
+ *   check: ({ logs }) => unique(logs('charged'), 'invoice'),
+ * });
  */
 export function unique(records: readonly LogRecord[], field: string): void;
+/** Throws if a value occurs twice in `values`. */
 export function unique(values: readonly unknown[]): void;
 export function unique(items: readonly unknown[], field?: string): void {
   const seen = new Map<string, unknown>();

@@ -5,16 +5,21 @@ import type { ProcessHost } from './process.ts';
 
 /** An HTTP request, as recorded in the history. */
 export interface HttpRequest {
+  /** The HTTP method, such as `POST`. */
   readonly method: string;
   /** `http://HOST:PORT/PATH`. The name of a group stands for a random one of its machines. */
   readonly url: string;
+  /** The request headers, by name. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** The request body (default: none). */
   readonly body?: string;
 }
 
 /** An HTTP response, as recorded in the history. The body is decoded as UTF-8. */
 export interface HttpResponse {
+  /** The HTTP status code. */
   readonly status: number;
+  /** The response body as text. */
   readonly body: string;
 }
 

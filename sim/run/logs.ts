@@ -3,9 +3,11 @@ import { nsPerMs } from '../../core/limits.ts';
 
 /** A logged line, with the fields of the object that was logged or of the line's JSON. */
 export interface LogRecord {
+  /** The name of the machine that logged the line. */
   readonly machine: string;
   /** True virtual time, whatever the machine's clock shows. */
   readonly atMs: number;
+  /** The logged line. */
   readonly text: string;
   // The fields are the program's own, and a check should be able to use them without a cast.
   // oxlint-disable-next-line typescript/no-explicit-any
@@ -16,8 +18,11 @@ export interface LogRecord {
 export interface ClientNote {
   /** The client's number, starting at 1. */
   readonly client: number;
+  /** The virtual time of the call, in nanoseconds. */
   readonly ns: number;
+  /** The first argument of `note`. */
   readonly topic: string;
+  /** The second argument of `note`. */
   readonly data: unknown;
 }
 

@@ -38,14 +38,19 @@ interface Deferred {
 
 /** A machine. Runtimes use `ProcessMachine`. A service extends this class only for a fast path of its own. */
 export abstract class VirtualMachine implements Endpoint {
+  /** The machine's number, starting at 1. It is also its network endpoint. */
   readonly number: number;
+  /** @internal */
   readonly disk: VirtualDisk;
+  /** @internal */
   readonly clock: MachineClock;
   /** Called once, when the running processes end. */
   readonly endListeners: ((lostPower: boolean) => void)[] = [];
   /** Incremented at each process start and each stop. */
   incarnation = 0;
+  /** Whether a process start is scheduled. */
   booting = false;
+  /** Whether the process is paused. */
   paused = false;
   /** Its process has received SIGTERM and has not exited yet. */
   isTerminating = false;
@@ -61,6 +66,7 @@ export abstract class VirtualMachine implements Endpoint {
   private lastToken: Token = 0;
   private programStream: RandomStream | null = null;
 
+  /** @internal */
   constructor(world: World, number: number, watch: DiskObserver | null) {
     this.sharedWorld = world;
     this.number = number;
@@ -76,6 +82,7 @@ export abstract class VirtualMachine implements Endpoint {
     return (this.programStream ??= this.sharedWorld.random.fork(`program/n${this.number}`));
   }
 
+  /** @internal */
   onEvent(kind: number, a: number, b: number, payload: unknown): void {
     if (kind === WorldEvent.diskDone) this.syncDone(a);
     else if (kind === WorldEvent.boot && this.booting && this.paused)
@@ -90,6 +97,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /**
    * Returns a token for a timer or a sync. These tokens are negative, and the others belong to the subclass.
+   * @internal
    */
   registerCallback(callback: (error: DiskErrorCode | null, cause: number) => void): Token {
     this.callbacks.set(--this.lastToken, callback);
@@ -130,6 +138,7 @@ export abstract class VirtualMachine implements Endpoint {
     // Subclasses may override this.
   }
 
+  /** Starts the process after `delayNs` of virtual time (default: 20 ms). */
   scheduleBoot(delayNs = bootDelayNs): void {
     this.booting = true;
     this.incarnation++;
@@ -177,11 +186,13 @@ export abstract class VirtualMachine implements Endpoint {
     this.backlog.length = 0;
   }
 
+  /** Pauses the process. Its events are queued until `resume`. */
   pause(cause: number): void {
     this.paused = true;
     this.sharedWorld.trace.add(Kind.pause, this.number, cause);
   }
 
+  /** Resumes a paused process, which then handles its queued events in order. */
   resume(cause: number): void {
     this.paused = false;
     const { scheduler, trace } = this.sharedWorld;
@@ -191,14 +202,20 @@ export abstract class VirtualMachine implements Endpoint {
     }
   }
 
-  /** Queues the event for `resume` if the process is paused. Returns whether it did. */
+  /**
+   * Queues the event for `resume` if the process is paused. Returns whether it did.
+   * @internal
+   */
   defer(kind: number, a: number, b: number, payload: unknown): boolean {
     if (!this.paused || !this.isUp) return false;
     this.backlog.push({ kind, a, b, payload });
     return true;
   }
 
-  /** Completes a sync on the disk, even during a pause. The process is notified now, or when it resumes. */
+  /**
+   * Completes a sync on the disk, even during a pause. The process is notified now, or when it resumes.
+   * @internal
+   */
   syncDone(id: number): void {
     const completion = this.disk.completeSync(id);
     if (completion === null || !this.isUp) return;
@@ -206,6 +223,7 @@ export abstract class VirtualMachine implements Endpoint {
     if (!this.defer(WorldEvent.syncCallback, cause, 0, completion)) this.onSyncComplete(completion, cause);
   }
 
+  /** @internal */
   onSyncComplete(completion: SyncCompletion, cause: number): void {
     if (completion.token < 0) this.callBack(completion.token, completion.error, cause);
     else if (this.isUp) this.onSynced?.(completion, cause);

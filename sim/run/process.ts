@@ -29,7 +29,9 @@ import { type World, WorldEvent } from './world.ts';
  * Executes one kind of code as a process.
  *
  * @example
- * const ticker: Runtime = {
+ * import type { Runtime } from 'detcd';
+ *
+ * export const ticker: Runtime = {
  *   name: 'ticker',
  *   start(host) {
  *     host.setTimer(1e9, () => host.log('tick'));
@@ -38,6 +40,7 @@ import { type World, WorldEvent } from './world.ts';
  * };
  */
 export interface Runtime<Running extends Process = Process> {
+  /** The runtime's name, such as `node`. */
   readonly name: string;
   /** Starts a process. It is called at every boot, and nothing but the disk may carry state between calls. */
   start(host: ProcessHost): Running;
@@ -118,7 +121,9 @@ const initialStatus: NodeStatus = { role: 'follower' };
 
 /** One process's access to its machine, from its start to its end. */
 export class ProcessHost {
+  /** The state that all machines of the run share. */
   readonly world: World;
+  /** The machine that runs the process. */
   readonly machine: VirtualMachine;
   /** The machine's host name. */
   readonly name: string;
@@ -126,12 +131,17 @@ export class ProcessHost {
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
   readonly files: FileSystem;
+  /** The status that the process last published. */
   status = initialStatus;
+  /** Whether the process has exited, crashed or been killed. */
   hasEnded = false;
   private readonly onExit: (code: number) => void;
   private timersAtOnce = { atNs: 0, count: 0 };
 
-  /** Runtimes are given a host. A service creates one only to run a second process on a machine. */
+  /**
+   * Runtimes are given a host. A service creates one only to run a second process on a machine.
+   * @internal
+   */
   constructor(world: World, machine: VirtualMachine, onExit: (code: number) => void) {
     this.world = world;
     this.machine = machine;
@@ -302,6 +312,7 @@ export class ProcessMachine<Running extends Process = Process> extends VirtualMa
   private readonly runtime: Runtime<Running>;
   private readonly restart: RestartPolicy;
 
+  /** @internal */
   constructor(
     world: World,
     number: number,

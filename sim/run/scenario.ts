@@ -16,7 +16,9 @@ import type { AnyService, Service } from './service.ts';
 /** Services by host name. */
 export type Machines = Readonly<Record<string, AnyService>>;
 
+/** The state that a service exposes as `services.NAME`. */
 type StateOf<Of> = Of extends Service<infer State, unknown> ? State : never;
+/** The type of a service's own workload clients, or `never` if it has none. */
 type OwnClientOf<Of> = Of extends Service<unknown, infer Own> ? Own : never;
 
 /** The client of a workload that targets this service. */
@@ -103,11 +105,17 @@ export type Callback<Argument, Result> = { call(this: void, argument: Argument):
 
 /** A scenario with the defaults filled in that commands and the runner need. */
 export interface CompleteScenario<Of extends Machines = Machines> extends Scenario<Of> {
+  /** The scenario's name in reports and traces. */
   readonly name: string;
+  /** What the scenario tests. */
   readonly description: string;
+  /** The services, by name. */
   readonly machines: Of;
+  /** The number of workload clients. */
   readonly clients: number;
+  /** The length of the fault phase in virtual time. */
   readonly durationMs: number;
+  /** The coverage goals. */
   readonly sometimes: readonly Goal<Of>[];
   /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
   readonly expectsRequests?: boolean;
@@ -123,6 +131,7 @@ export interface Liveness<Of extends Machines = Machines> {
 
 /** A coverage goal: a situation that some seed of the scenario should reach. */
 export interface Goal<Of extends Machines = Machines> {
+  /** The goal's name in reports. */
   readonly goal: string;
   /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
   when?(this: void, state: RunState<Of>): boolean;
@@ -132,6 +141,7 @@ export interface Goal<Of extends Machines = Machines> {
 export interface Observed {
   /** In the order in which they were recorded. */
   readonly notes: readonly ClientNote[];
+  /** The number of workload clients. */
   readonly clients: number;
   /** When all faults were healed. Infinity until then. */
   readonly healedNs: number;

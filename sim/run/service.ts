@@ -30,10 +30,13 @@ import type { MachineGroup, World } from './world.ts';
  * type of its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
  *
  * @example
- * const tickers: Service = {
- *   kind: 'ticker',
+ * import type { Runtime, Service } from 'detcd';
+ *
+ * const idle: Runtime = { name: 'idle', start: () => ({}) };
+ * export const idlers: Service = {
+ *   kind: 'idler',
  *   members: 3,
- *   create: ({ spawn }) => ({ state: spawn(ticker) }),
+ *   create: ({ spawn }) => ({ state: spawn(idle) }),
  * };
  */
 export interface Service<State = unknown, Client = never, Verbs = unknown> {
@@ -91,10 +94,13 @@ export interface RunParameters {
 
 /** What a service gets to create its machines. */
 export interface ServiceContext extends MachineGroup {
+  /** The state that all machines of the run share. */
   readonly world: World;
   /** The string from which all random streams of the run derive. */
   readonly worldSeed: string;
+  /** @internal */
   readonly parameters: RunParameters;
+  /** @internal */
   readonly injector: FaultInjector;
   /** Creates all machines of the group, each running one process. The default policy is `on-failure`. */
   readonly spawn: <Running extends Process>(
@@ -105,15 +111,19 @@ export interface ServiceContext extends MachineGroup {
 
 /** A safety property that is checked after every event. */
 export interface Invariant extends Property {
+  /** Checks the current state. See `Finding` for how to report a violation. */
   check(): Finding;
 }
 
 /** The results of some checks. */
 export interface CheckReport {
+  /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
+  /** The violations that fail the run. */
   readonly violations: readonly Violation[];
   /** Violations of properties that are not guaranteed under the faults of this run. */
   readonly expected?: readonly Violation[];
+  /** @internal */
   readonly linearizations?: RunInfo['linearizations'];
 }
 
@@ -121,10 +131,14 @@ export interface CheckReport {
 export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
   /** What properties and checks read as `services.NAME`. */
   readonly state?: State;
+  /** The safety properties to check after every event. */
   readonly invariants?: readonly Invariant[];
   /** Its own workload clients. They are used if it is the primary service. */
   readonly clients?: ClientPool<Client>;
-  /** What a replay needs in order to get the same instance, such as the knobs that it drew. */
+  /**
+   * What a replay needs in order to get the same instance, such as the knobs that it drew.
+   * @internal
+   */
   readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported'>;
 
   /** Boot phase: the next service boots once this returns true (default: once all members have started). */
@@ -151,11 +165,15 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   /**
    * Reports the damage that disk faults did to its replicas. If the damage exceeds what the service
    * tolerates, the scenario's `check` need not hold.
+   * @internal
    */
   damage?(): Omit<DiskDamage, 'expected'> | null;
   /** Adds what it counts itself to the run's summary. */
   summarize?(summary: RunSummary): RunSummary;
-  /** Saves memory by sharing records with a run of the same request that is further along. */
+  /**
+   * Saves memory by sharing records with a run of the same request that is further along.
+   * @internal
+   */
   shareWith?(further: World): void;
   /** Releases what it holds outside the world. It is called even if the run throws. */
   dispose?(): void;

@@ -77,26 +77,48 @@ const violationGraceNs = 3000 * nsPerMs;
 
 /** Everything that the machines of a run share. */
 export class World implements Topology {
+  /** @internal */
   readonly lanes: readonly Lane[];
+  /** Resolves the names of machines and groups. */
   readonly dns: Dns;
+  /** @internal */
   readonly sizes: Topology['sizes'];
+  /** The run's root random stream. Use `fork` to derive a stream of your own. */
   readonly random: RandomStream;
+  /** @internal */
   readonly scheduler = new Scheduler();
+  /** @internal */
   readonly trace = new Trace();
+  /** @internal */
   readonly network: VirtualNetwork;
   /** The parameters of a link without faults. */
   readonly links: LinkParameters;
-  /** Indexed by endpoint. A machine adds itself when it is created. */
+  /**
+   * Indexed by endpoint. A machine adds itself when it is created.
+   * @internal
+   */
   readonly endpoints: Endpoint[] = [];
-  /** Indexed by endpoint. A service with a fast path receives its endpoints' events in their place. */
+  /**
+   * Indexed by endpoint. A service with a fast path receives its endpoints' events in their place.
+   * @internal
+   */
   readonly routes: Endpoint[] = [];
+  /** @internal */
   readonly logs = new Logs();
+  /** @internal */
   readonly notes: ClientNote[] = [];
+  /** @internal */
   readonly exits: { readonly machine: string; readonly atMs: number; readonly code: number }[] = [];
+  /** @internal */
   readonly reachedGoals = new Set<string>();
-  /** The properties that are checked during the run, by id. */
+  /**
+   * The properties that are checked during the run, by id.
+   * @internal
+   */
   readonly properties = new Map<string, Property>();
+  /** @internal */
   readonly violations: Violation[] = [];
+  /** @internal */
   readonly counts = {
     crashes: 0,
     elections: 0,
@@ -105,7 +127,10 @@ export class World implements Topology {
     dropped: 0,
     operations: { ok: 0, fail: 0, unknown: 0 },
   };
-  /** Names of message types, numbered in the trace from `customMessageTypes.first`. */
+  /**
+   * Names of message types, numbered in the trace from `customMessageTypes.first`.
+   * @internal
+   */
   readonly messageTypes: string[] = [];
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
@@ -118,6 +143,7 @@ export class World implements Topology {
   private faultEpoch = 0;
   private operationCount = 0;
 
+  /** @internal */
   constructor(seed: string, { lanes, dns, sizes }: Topology, links: LinkParameters) {
     this.lanes = lanes;
     this.dns = dns;
@@ -130,22 +156,30 @@ export class World implements Topology {
     );
   }
 
+  /** Returns the name of a machine or client, such as `worker-2` or `c1`. */
   nameOf(endpoint: number): string {
     return this.lanes[endpoint]?.name ?? `#${endpoint}`;
   }
 
+  /** @internal */
   endpointOfClient(client: number): number {
     return this.sizes.machines + client;
   }
 
-  /** Draws the delay of a machine's first boot, so that machines do not start in lockstep. */
+  /**
+   * Draws the delay of a machine's first boot, so that machines do not start in lockstep.
+   * @internal
+   */
   drawBootDelayNs(): number {
     return this.bootRandom.between(1, 50) * nsPerMs;
   }
 
   // --- the event loop
 
-  /** Handles the next event. */
+  /**
+   * Handles the next event.
+   * @internal
+   */
   step(): void {
     const { scheduler, observers } = this;
     scheduler.next();
@@ -190,6 +224,7 @@ export class World implements Topology {
 
   /**
    * Runs `inject` before all ordinary events of the same time. That is why a replay equals the scripted run.
+   * @internal
    */
   scheduleFault(atNs: number, inject: () => void): void {
     const epoch = this.faultEpoch;
@@ -198,7 +233,10 @@ export class World implements Topology {
     });
   }
 
-  /** Runs a fault script. Several can run at the same time. */
+  /**
+   * Runs a fault script. Several can run at the same time.
+   * @internal
+   */
   startNemesis(script: Script, delayNs = 0): void {
     const { scheduler } = this;
     const runner = new ScriptRunner(script);
@@ -209,13 +247,19 @@ export class World implements Topology {
     this.scheduleFault(scheduler.nowNs + delayNs, wake);
   }
 
-  /** Ends all fault scripts and cancels the faults that are scheduled. */
+  /**
+   * Ends all fault scripts and cancels the faults that are scheduled.
+   * @internal
+   */
   stopNemesis(): void {
     this.isNemesisStopped = true;
     this.faultEpoch++;
   }
 
-  /** Ends the fault phase soon, because what follows a violated invariant is mostly noise. */
+  /**
+   * Ends the fault phase soon, because what follows a violated invariant is mostly noise.
+   * @internal
+   */
   endFaultsEarly(): void {
     this.faultsEndNs = Math.min(this.faultsEndNs, this.scheduler.nowNs + violationGraceNs);
   }
@@ -227,7 +271,10 @@ export class World implements Topology {
     return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
   }
 
-  /** Records a client's `note`. */
+  /**
+   * Records a client's `note`.
+   * @internal
+   */
   addClientNote(client: number, topic: string, data: unknown): void {
     const ns = this.scheduler.nowNs;
     this.notes.push({ client, ns, topic, data });
@@ -261,7 +308,10 @@ export class World implements Topology {
     this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
   }
 
-  /** Returns the number that stands for a message type in the trace. */
+  /**
+   * Returns the number that stands for a message type in the trace.
+   * @internal
+   */
   messageTypeNumber(name: string): number {
     const known = this.messageTypes.indexOf(name);
     if (known >= 0) return customMessageTypes.first + known;
@@ -271,7 +321,10 @@ export class World implements Topology {
     return customMessageTypes.first + number;
   }
 
-  /** Returns an id for an operation in the trace. All clients and runtimes share one sequence. */
+  /**
+   * Returns an id for an operation in the trace. All clients and runtimes share one sequence.
+   * @internal
+   */
   nextOperationId(): number {
     return this.operationCount++;
   }

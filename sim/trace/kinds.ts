@@ -93,6 +93,14 @@ export const kindSchemas = [
   schema('stopped', 'input', []),
 ] as const;
 
+/** One element of `events` in the JSON of a `watched` event. A delete has no `value`. */
+export interface WatchedChange {
+  readonly type: 'put' | 'delete';
+  readonly key: string;
+  readonly value?: string;
+  readonly revision: number;
+}
+
 export type KindName = (typeof kindSchemas)[number]['name'];
 
 /** Kind numbers by name: `Kind.send`. */

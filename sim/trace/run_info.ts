@@ -107,6 +107,15 @@ export interface Verdict {
   readonly damage?: DiskDamage;
 }
 
+/** `inconclusive`: no violation was found, but the run does not show that the properties hold. */
+export type VerdictName = 'passed' | 'failed' | 'inconclusive';
+
+/** Classifies a run. A run that did not pass and has no violation is inconclusive. */
+export function verdictNameOf({ passed, violations }: Verdict): VerdictName {
+  if (passed) return 'passed';
+  return violations.length > 0 ? 'failed' : 'inconclusive';
+}
+
 export interface DiskDamage {
   /** `unrestricted` if the fault atlas was ever in that mode during the run. */
   readonly mode: AtlasMode;
@@ -134,13 +143,21 @@ export interface DamagedMember {
 }
 
 /** Totals of a run: virtual time in nanoseconds, and counts of events, operations, messages and faults. */ export interface RunSummary {
+  /** The run's length in nanoseconds of virtual time. */
   readonly virtualNs: number;
+  /** The number of events that the scheduler handled. */
   readonly schedulerEvents: number;
+  /** The number of events in the trace. */
   readonly traceEvents: number;
+  /** The number of client operations, by outcome. */
   readonly operations: { readonly ok: number; readonly fail: number; readonly unknown: number };
+  /** The number of network messages. */
   readonly messages: { readonly sent: number; readonly delivered: number; readonly dropped: number };
+  /** The number of times that a machine became the leader. */
   readonly elections: number;
+  /** The number of machine crashes. */
   readonly crashes: number;
+  /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
   /** The site of each failpoint that ended a process. Absent if none did. */
   readonly firedFailpoints?: readonly string[];

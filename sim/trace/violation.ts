@@ -15,6 +15,7 @@ export interface Property {
 export interface SourceLocation {
   /** Without machine-specific directories: `worker.ts`, or `etcd3/lib/lock.js` inside a package. */
   readonly file: string;
+  /** The line number, starting at 1. */
   readonly line: number;
   /** The user's line that called it. It distinguishes the uses of an assertion helper. */
   readonly caller?: { readonly file: string; readonly line: number };
@@ -26,6 +27,7 @@ export interface Violation extends StructuredMessage {
   readonly id: string;
   /** Virtual time. */
   readonly atNs: number;
+  /** The place in the user's code that reported the violation, if known. */
   readonly location?: SourceLocation;
   /** The explanation, one message per line. */
   readonly details: readonly StructuredMessage[];
@@ -51,7 +53,9 @@ export interface CheckResult extends Property {
 
 /** What a checker of a workload returns for one property. The runner derives the status. */
 export interface PropertyReport extends Property {
+  /** What was checked, such as the number of operations. */
   readonly detail?: StructuredMessage;
+  /** The violations, each with its virtual time in nanoseconds. Empty if the property held. */
   readonly violations: readonly (StructuredMessage & ViolationContext & { readonly atNs: number })[];
   /** A loss that the system does not guarantee to prevent. The run passes and reports it. */
   readonly notGuaranteed?: StructuredMessage;

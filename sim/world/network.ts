@@ -20,10 +20,13 @@ import type { RandomStream } from './random.ts';
 
 /** The parameters that all links share. Probabilities are per message, in parts per 10,000. */
 export interface LinkParameters {
+  /** The minimum one-way delay. */
   readonly delayMinNs: number;
   /** Mean of the exponential part above the minimum. */
   readonly delayMeanNs: number;
+  /** The probability that a message is lost, in parts per 10,000. */
   readonly lossPer10k: number;
+  /** The probability that a message arrives twice, in parts per 10,000. */
   readonly duplicatePer10k: number;
   /** A message that is not reordered never overtakes an earlier one on its link (as on one TCP stream). */
   readonly reorderPer10k: number;

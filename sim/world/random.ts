@@ -14,6 +14,7 @@ const twoTo32 = 0x100000000;
  * its floats.
  */
 export class RandomStream implements Random {
+  /** The seed and the labels from which this stream was derived. */
   readonly path: string;
   private readonly generator: ReturnType<typeof tychei>;
 
@@ -55,6 +56,7 @@ export class RandomStream implements Random {
     return numerator > 0 && this.below(denominator) < numerator;
   }
 
+  /** Returns one of the items, each with the same probability. The list must not be empty. */
   pick<Item>(items: readonly Item[]): Item {
     assert(items.length > 0, 'pick from an empty list');
     return items[this.below(items.length)] as Item;

@@ -4,7 +4,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 
-/** What a script waits for. */
+/** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
 export type Wait = Sleep | Until | HostWait;
 
 interface Sleep {
@@ -33,6 +33,10 @@ export function isUntil(wait: Wait): wait is Until {
   return wait.kind === 'until';
 }
 
+/**
+ * A generator that runs in virtual time, such as a workload or a nemesis. Call one from another with
+ * `yield*`.
+ */
 export type Script<Result = void> = Generator<Wait, Result, unknown>;
 
 /** How often a script's condition is polled, in simulated time. */
@@ -46,6 +50,7 @@ export class ScriptError extends Error {
 /** How many times a script may be resumed without simulated time passing. More than this means a livelock. */
 const resumesWithoutDelayMax = 100_000;
 
+/** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
 export function* sleep(ms: number): Script {
   yield { kind: 'sleep', ns: nanoseconds(ms, 'sleep') };
 }

@@ -13,6 +13,7 @@ import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts
 
 /** One end of a connection. */
 export interface TcpAddress {
+  /** The machine's number. */
   readonly machine: number;
   /** A number, or the path of a Unix socket. */
   readonly port: number | string;
@@ -23,9 +24,11 @@ export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT';
 
 /** Receives a socket's events, each in its own callback of the process. None arrives after `close`. */
 export interface TcpHandler {
+  /** Called when an outgoing connection is established. */
   onConnected?(): void;
   /** Null is the end of the stream. The bytes occupy the window until they are passed to `consume`. */
   onData(bytes: Uint8Array | null): void;
+  /** Called when the connection fails or is reset. */
   onError(code: TcpErrorCode): void;
 }
 
@@ -68,7 +71,9 @@ export interface ListenOptions {
 
 /** A listening port. */
 export interface TcpListener {
+  /** The port that it listens on. */
   readonly port: TcpAddress['port'];
+  /** Stops accepting connections. */
   close(): void;
 }
 
@@ -117,21 +122,28 @@ export class TcpNetwork {
  * The sockets of one process. They are closed when it ends.
  *
  * @example
- * host.tcp.listen(7, (socket) => ({
- *   onData(bytes) {
- *     if (bytes === null) return socket.close();
- *     socket.consume(bytes.length);
- *     socket.write(bytes);
- *   },
- *   onError: () => socket.close(),
- * }));
+ * import type { ProcessHost } from 'detcd';
+ *
+ * export function serveEcho(host: ProcessHost): void {
+ *   host.tcp.listen(7, (socket) => ({
+ *     onData(bytes) {
+ *       if (bytes === null) return socket.close();
+ *       socket.consume(bytes.length);
+ *       socket.write(bytes);
+ *     },
+ *     onError: () => socket.close(),
+ *   }));
+ * }
  */
 export class TcpSockets {
+  /** @internal */
   readonly owner: TcpOwner;
+  /** @internal */
   readonly open = new Set<TcpSocket>();
   private readonly tcp: TcpNetwork;
   private readonly listeners = new Set<TcpListener>();
 
+  /** @internal */
   constructor(tcp: TcpNetwork, owner: TcpOwner) {
     this.tcp = tcp;
     this.owner = owner;
@@ -180,7 +192,9 @@ export class TcpSockets {
 
 /** One end of a connection, in the kernel of its machine. */
 export class TcpSocket {
+  /** The address of this end. */
   readonly local: TcpAddress;
+  /** The address of the peer. */
   readonly remote: TcpAddress;
   private readonly tcp: TcpNetwork;
   /** Null if the socket exists only to refuse a connection. */
@@ -197,6 +211,7 @@ export class TcpSocket {
   private unconsumedBytes = 0;
   private onWritable: (() => void) | null = null;
 
+  /** @internal */
   constructor(
     tcp: TcpNetwork,
     sockets: TcpSockets | null,

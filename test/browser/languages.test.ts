@@ -51,14 +51,14 @@ describePage("the viewer's language", (stage) => {
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
     await expectChinese(page, '.try');
     for (const words of ['草率', 'careless upgrade']) {
-      await page.locator('.find').fill(words);
+      await page.locator('.find').fill(query);
       expect(await page.locator('.try a').count()).toBe(1);
     }
     await page.locator('a[href="#gallery"]').click();
     await page.waitForSelector('.exhibit');
     await expectChinese(page, '.gallery');
-    for (const words of ['bookmark overtakes', '跑到了事件前面']) {
-      await page.locator('.find').fill(words);
+    for (const query of ['bookmark overtakes', '跑到了事件前面']) {
+      await page.locator('.find').fill(query);
       expect(await page.locator('.exhibit').count()).toBe(1);
     }
     await page.locator('.exhibit-title a').click();

@@ -189,7 +189,7 @@ describePage('live runs and forks', (stage) => {
     );
     const link = await runParams(specOf(info), info);
     const { page, errors } = await stage.browser.open(`${stage.home}#${link.toString()}`);
-    await page.waitForSelector('.verdict.violated');
+    await page.waitForSelector('.verdict.failed');
     await page.keyboard.press('d');
     await page.waitForSelector('.difference-text');
     expect(await page.locator('.difference-text').textContent()).toMatch(
@@ -207,7 +207,7 @@ describePage('live runs and forks', (stage) => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
-    await page.waitForSelector('.verdict.violated');
+    await page.waitForSelector('.verdict.failed');
     await page.keyboard.press('d');
     await page.locator('.work-doing', { hasText: /0 of \d tried/ }).waitFor();
     await page.getByRole('button', { name: 'Stop', exact: true }).click();

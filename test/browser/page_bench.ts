@@ -33,22 +33,22 @@ interface Metric {
   readonly values: number[];
 }
 
-const bar = (name: string, unit: string, most: number): Metric => ({ name, unit, bar: most, values: [] });
+const target = (name: string, unit: string, most: number): Metric => ({ name, unit, bar: most, values: [] });
 
 const metrics = {
-  load: bar('load to first picture', 'ms', 1000),
-  task: bar('longest task while loading', 'ms', 50),
-  lines: bar('the same from JSON lines', 'ms', 5000),
-  zoom95: bar('zoom sweep, frame p95', 'ms', 17.5),
-  zoom99: bar('zoom sweep, frame p99', 'ms', 34),
-  seek: bar('seek p95', 'ms', 50),
-  step: bar('step p95', 'ms', 16),
-  search: bar('search, the slowest of five', 'ms', 100),
-  cone: bar('causal cone p95', 'ms', 50),
-  memory: bar('memory', 'MB', 250),
+  load: target('load to first picture', 'ms', 1000),
+  task: target('longest task while loading', 'ms', 50),
+  lines: target('the same from JSON lines', 'ms', 5000),
+  zoom95: target('zoom sweep, frame p95', 'ms', 17.5),
+  zoom99: target('zoom sweep, frame p99', 'ms', 34),
+  seek: target('seek p95', 'ms', 50),
+  step: target('step p95', 'ms', 16),
+  search: target('search, the slowest of five', 'ms', 100),
+  cone: target('causal cone p95', 'ms', 50),
+  memory: target('memory', 'MB', 250),
   // A frame at 60 Hz is 16.7 ms. The rest allows for jitter in the display clock.
-  stage5: bar('stage, 5 machines, frame', 'ms', 17),
-  stage51: bar('stage, 51 machines, frame', 'ms', 33.4),
+  stage5: target('stage, 5 machines, frame', 'ms', 17),
+  stage51: target('stage, 51 machines, frame', 'ms', 33.4),
 };
 
 async function round(browser: TestBrowser, home: string, events: number, durationNs: number): Promise<void> {

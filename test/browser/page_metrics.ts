@@ -58,7 +58,7 @@ export async function measureStage(page: Page, link: string, frames = 300): Prom
     const began = await frame();
     let now = began;
     for (let i = 0; i < ${frames}; i++) now = await frame();
-    if (go.textContent !== 'Pause') throw new Error('the film has ended before it was measured');
+    if (go.textContent !== 'Pause') throw new Error('playback ended before it was measured');
     return (now - began) / ${frames};
   })()`);
 }

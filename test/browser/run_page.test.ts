@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { drawn } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
-describePage('the page of a run', (stage) => {
+describePage('a run’s page', (stage) => {
   const link = 'trace=traces/small.detcd';
 
   it('resizes the inspector by pointer and by keyboard', async () => {

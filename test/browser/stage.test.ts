@@ -103,7 +103,7 @@ describePage('the stage', (stage) => {
         const [disc, menu] = await Promise.all(
           [machine, page.getByRole('menu')].map((each) => each.boundingBox()),
         );
-        if (!disc || !menu) throw new Error('expected both in sight');
+        if (!disc || !menu) throw new Error('expected the machine and its menu to be visible');
         const gap = Math.max(menu.x - disc.x - disc.width, disc.x - menu.x - menu.width);
         expect(gap).toBeGreaterThan(0);
         expect(gap).toBeLessThan(20);
@@ -261,7 +261,7 @@ describePage('the stage', (stage) => {
     await page.evaluate(`document.querySelector('.tooltip').hidden = false`);
     expect(await page.locator('.tooltip').isVisible()).toBe(false);
     await page.evaluate(`location.hash = 'lesson=figure-8&step=4'`);
-    await page.getByRole('heading', { name: 'The leader between is back' }).waitFor();
+    await page.getByRole('heading', { name: 'The second leader returns' }).waitFor();
     await page.locator('.ring-news', { hasText: 'is leader in term 7' }).waitFor();
     await page.locator('.lesson-show').click();
     await page.locator('.ring-news', { hasText: 'was committed' }).waitFor();

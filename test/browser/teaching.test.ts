@@ -47,7 +47,7 @@ describePage('teaching features', (stage) => {
       page.waitForEvent('popup'),
       page.getByRole('button', { name: /^Notes/ }).click(),
     ]);
-    expect(await notes.locator('mark').textContent()).toMatch(/^[ABC]: All say 3$/);
+    expect(await notes.locator('mark').textContent()).toMatch(/^[ABC]: All are 3$/);
     expect(await page.locator('.lesson-answer').count()).toBe(0);
     await notes.keyboard.press('PageDown');
     await page.waitForSelector('.lesson-answer');
@@ -55,7 +55,7 @@ describePage('teaching features', (stage) => {
     await page.keyboard.press('PageDown');
     await page.waitForSelector('.lesson-home');
     await page.keyboard.press('PageDown');
-    await notes.getByRole('heading', { name: '1 of 4: A timer runs out' }).waitFor();
+    await notes.getByRole('heading', { name: '1 of 4: An election timer expires' }).waitFor();
     await page.waitForSelector('.ring-logs rect');
     expect(await page.locator('.buttons').isVisible()).toBe(false);
     await page.keyboard.press('Escape');

@@ -28,7 +28,7 @@ describePage('the timeline page', (stage) => {
     await page.waitForSelector('.run');
     await drawn(page);
     expect(await page.locator('.run-name h1').textContent()).toBe('synthetic-storm');
-    expect(await page.locator('.verdict').textContent()).toContain('violated: history/linearizability');
+    expect(await page.locator('.verdict').textContent()).toContain('failed: history/linearizability');
     expect(await laneColors(page)).toBeGreaterThan(20);
     expect(errors).toEqual([]);
     await page.close();
@@ -37,7 +37,7 @@ describePage('the timeline page', (stage) => {
   it("keeps the run's name readable next to a long violation id", async () => {
     const { page } = await openSmall();
     await page.evaluate(`document.querySelector('.verdict span:last-child').textContent =
-      "violated: raft/commit-quorum + 1"`);
+      "failed: raft/commit-quorum + 1"`);
     for (const width of [1600, 1440, 1300]) {
       await page.setViewportSize({ width, height: 800 });
       const [title, verdict] = await Promise.all(
@@ -236,7 +236,7 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it('keeps everything in sight on a small screen', async () => {
+  it('keeps everything visible on a small screen', async () => {
     const { page, errors } = await openSmall();
     await page.setViewportSize({ width: 800, height: 900 });
     await drawn(page);

@@ -36,8 +36,8 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     const linkName = 'A stale read: find out why in three minutes';
     expectQuoted(linkName);
     await page.getByRole('link', { name: linkName }).click();
-    await page.waitForSelector('.verdict.violated');
-    expect(await page.locator('.verdict').innerText()).toMatch(/violated: history\/linearizability/);
+    await page.waitForSelector('.verdict.failed');
+    expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability/);
     const message = (await page.locator('.violation-text p').innerText()).replace(
       /^history\/linearizability: /,
       '',
@@ -103,7 +103,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1600, height: 900 });
-    await page.waitForSelector('.verdict.violated');
+    await page.waitForSelector('.verdict.failed');
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
     expect(await page.locator('.event-description').innerText()).toBe('n3 is leader in term 8');
     await picture(page, 'timeline');

@@ -40,7 +40,7 @@ it('the example in the docs produces its documented output', () => {
   expect(log.mock.calls).toEqual([
     ['violation', expect.stringMatching(/^"read" = 0 by b.* has no place in any order/)],
   ]);
-  const document = source('../../docs/reference/checkers.md');
+  const document = source('../../docs/how-to/check-a-history.md');
   const from = document.findIndex((line) => line.startsWith('const counter'));
   const example = document.slice(from, document.indexOf('```', from));
   expect(example.length).toBeGreaterThan(10);

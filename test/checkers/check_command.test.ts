@@ -79,12 +79,12 @@ describe('detcd check FILE...', () => {
   it('prints a line per file and a total, and exits with the worst result', () => {
     const one = detcdHere('check', file('good.jsonl'));
     expect(one).toMatchObject({ code: 0, err: '' });
-    expect(one.out).toMatch(/^LINEARIZABLE {2}.*good\.jsonl {2}200 operations, detcd JSON lines\n$/);
+    expect(one.out).toMatch(/^PASSED {2}.*good\.jsonl {2}200 operations, detcd JSON lines, store model\n$/);
     const all = detcdHere('check', file('good.jsonl'), file('bad.jsonl'), file('jepsen.log'));
     expect(all.code).toBe(1);
-    expect(all.out).toMatch(/VIOLATION .*bad\.jsonl/);
+    expect(all.out).toMatch(/FAILED .*bad\.jsonl/);
     expect(all.out).toMatch(/both got\s+revision 2/);
-    expect(all.out).toMatch(/3 files: 2 linearizable, 1 not, 0 undecided\n$/);
+    expect(all.out).toMatch(/FAILED {2}3 files: 2 passed, 1 failed, 0 inconclusive\n$/);
   });
 
   it('assumes the key order given by --keys', () => {
@@ -198,8 +198,8 @@ describe('detcd check of several files', () => {
     const { code, err, out } = detcdHere('check', file('missing.log'), file('bad.jsonl'), file('head.jsonl'));
     expect(code).toBe(2);
     expect(err).toMatch(/missing\.log: can't read it.*\n.*head\.jsonl: expected operations to check/);
-    expect(out).toMatch(/VIOLATION .*bad\.jsonl/);
-    expect(out).toMatch(/3 files: 0 linearizable, 1 not, 0 undecided, 2 could not be checked\n$/);
+    expect(out).toMatch(/FAILED .*bad\.jsonl/);
+    expect(out).toMatch(/FAILED {2}3 files: 0 passed, 1 failed, 0 inconclusive, 2 could not be checked\n$/);
   });
 
   it('reports that in the JSON and in the HTML report', () => {

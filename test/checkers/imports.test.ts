@@ -3,7 +3,7 @@ import { importsOf, sources } from '../tidy/sources.ts';
 
 /** Small helpers, limits, messages and violations. */
 const generic =
-  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:outside|violation)\.ts$)/;
+  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:untrusted_input|violation)\.ts$)/;
 
 /** The requests and responses of etcd's API, but nothing of how a member works. */
 const etcdApi = /^(?:sim\/services\/etcd\/checkers\/|core\/api\/)/;

@@ -121,7 +121,7 @@ describe('no acknowledged write lost', () => {
     checks.onAcked(2, 9, 2);
     checks.onLeader(3, 3, (index) => (index === 9 ? 1 : -1));
     expect(found(checks)).toEqual([
-      'ackedWrites: n3 leads term 3, but its log has an entry of term 1 there: entry 9 of term 2 was acknowledged to a client in term 2',
+      'ackedWrites: n3 is the leader of term 3, but its log has an entry of term 1 there: entry 9 of term 2 was acknowledged to a client in term 2',
     ]);
   });
 });

@@ -161,7 +161,7 @@ describe('detcd check FOLDER', () => {
     for (const [folder, message] of [
       [cut, join('client-1', 'operations.json: line 3: expected a whole JSON object, found a truncated one')],
       [odd, join('client-1', 'operations.json: line 1: expected field Input.Type to be one of range')],
-      [badWatch, join('client-1', 'watch.json: line 1: expected field Request.Key to be a text')],
+      [badWatch, join('client-1', 'watch.json: line 1: expected field Request.Key to be a string')],
       [none, "expected a report of etcd's robustness suite"],
       [join(root, 'absent'), "can't read it: no such file or directory"],
     ] as const) {

@@ -166,8 +166,12 @@ describe('detcd', () => {
         gzipSync(damaged),
         /^bits\.detcd: damaged in section "run info": expected crc [0-9a-f]+, found [0-9a-f]+\n$/,
       ],
-      ['cut.detcd', sound.subarray(0, 100), /^cut\.detcd: cut short in section/],
-      ['gzip.detcd', gzipSync(sound).subarray(0, 200), /^gzip\.detcd: damaged: expected a whole gzip stream/],
+      ['cut.detcd', sound.subarray(0, 100), /^cut\.detcd: truncated in section/],
+      [
+        'gzip.detcd',
+        gzipSync(sound).subarray(0, 200),
+        /^gzip\.detcd: damaged: expected a complete gzip stream/,
+      ],
       [
         'foreign.png',
         Buffer.from('\u0089PNG\r\n'),

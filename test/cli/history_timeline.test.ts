@@ -13,8 +13,8 @@ const log = [
 
 it('gives each client a lane, describes its operations, and marks the one that cannot be linearized', () => {
   const recorded = parseRecorded(log.join('\n'));
-  const judgement = checkParsedHistory(recorded, { stepsMax: 1000 });
-  const run = historyTimeline('log.edn', recorded, judgement);
+  const result = checkParsedHistory(recorded, { stepsMax: 1000 });
+  const run = historyTimeline('log.edn', recorded, result);
   expect(run?.info.lanes.map(({ name }) => name)).toEqual(['world', 'process 0', 'process 1', 'process 2']);
   if (run === null) return;
   const { trace, info } = run;

@@ -42,7 +42,7 @@ it('an error in a scenario is reported with its line and column, and without a s
   );
   expect(errorOf('clock', 'Date.now();')).toMatch(/^3:\d+: Date.now was called during a run/);
   expect(errorOf('past', 'yield* client.sleep(-1);', 'workload')).toMatch(
-    /^5:\d+: sleep: expected milliseconds from 0 on, got -1/,
+    /^5:\d+: sleep: expected a finite, non-negative number of milliseconds, got -1/,
   );
-  expect(errorOf('spin', 'for (;;) yield* nemesis.sleep(0);')).toMatch(/a script went on 100000 times/);
+  expect(errorOf('spin', 'for (;;) yield* nemesis.sleep(0);')).toMatch(/a script was resumed 100000 times/);
 });

@@ -163,8 +163,12 @@ describe('an injected watch', () => {
       'watched',
       (row) => file.trace.arg(row, argument('watched', 'count')) > 0,
     ).map((row) => `${file.trace.arg(row, 0)} ${file.trace.text(row, argument('watched', 'text'))}`);
-    expect(received.some((text) => text.startsWith('1 ') && text.includes('put job/2 = y'))).toBe(true);
-    expect(received.some((text) => text.startsWith('2 ') && text.includes('put job/2 = y'))).toBe(true);
+    expect(
+      received.some((text) => text.startsWith('1 ') && text.includes('"put","key":"job/2","value":"y"')),
+    ).toBe(true);
+    expect(
+      received.some((text) => text.startsWith('2 ') && text.includes('"put","key":"job/2","value":"y"')),
+    ).toBe(true);
     expect(file.info.verdict.checks.some(({ id, status }) => /watch/.test(id) && status === 'passed')).toBe(
       true,
     );

@@ -622,7 +622,7 @@ describe('the invariants detect a latent bug', () => {
   it('a WAL segment that is renamed before it is synced', () => {
     const { step } = Wal.prototype as { step: (this: Wal, submit: () => void) => void };
     vi.spyOn(Wal.prototype, 'step').mockImplementation(function (this: Wal, submit) {
-      if (!String(submit).includes('sync(making')) step.call(this, submit);
+      if (!String(submit).includes('sync(tempPath')) step.call(this, submit);
     });
     expect(found(3, { machines: oneMember({ walSegmentBytes: 300 }) })).toMatch(
       /^bootableDisk: n1 renames a file to .*wal before syncing it/,

@@ -26,7 +26,19 @@ describe('the verdict', () => {
     const { verdict } = run.close().info;
     expect(verdict.passed).toBe(true);
     expect(verdict.checks.length).toBeGreaterThanOrEqual(9);
-    for (const check of verdict.checks) expect([check.id, check.status]).toEqual([check.id, 'passed']);
+    const others = verdict.checks.filter(({ status }) => status !== 'passed');
+    expect(others.map(({ id, status }) => [id, status])).toEqual(
+      [
+        'raft/single-membership-change',
+        'storage/sync-on-start',
+        'lease/renewed-by-leader',
+        'client/lease-deadline',
+        'client/watch-resumption',
+        'watch/cancellation',
+        'client/watch-delivery',
+        'etcd/accurate-status',
+      ].map((id) => [id, 'not exercised']),
+    );
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
     const unseen = Object.entries(cluster.world.invariants.checkCounts).filter(([, times]) => times === 0);
     // No member restarts, and clients only read and write.

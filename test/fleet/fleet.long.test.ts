@@ -17,7 +17,7 @@ import {
   type Campaign,
   finish,
   type Job,
-  strandOf,
+  seedRangeOf,
   submit,
   take,
 } from '../../cli/fleet/queue.ts';
@@ -134,7 +134,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
         ({ scenario, seed, digest }) => `${scenario} ${seed} ${digest}`,
       );
       const rows = await db.sql<{ line: string }>(
-        `select concat_ws(' ', scenario, seed, digest) as line from fleet.results join fleet.strands on id = strand`,
+        `select concat_ws(' ', scenario, seed, digest) as line from fleet.results join fleet.ranges on id = range`,
       );
       expect(new Set(rows.map(({ line }) => line))).toEqual(new Set(alone));
       expect(await reportOf(db)).toMatchObject({
@@ -249,7 +249,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
         await finish(db, job, () => expect.unreachable()),
       ]).toEqual([true, false]);
       return [
-        `${job.data.campaign}${(await strandOf(db.sql, job.data.strand)).scenario}${job.data.from}`,
+        `${job.data.campaign}${(await seedRangeOf(db.sql, job.data.range)).scenario}${job.data.from}`,
         ...(await next(count - 1)),
       ];
     };
@@ -262,7 +262,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     await submitBuild('p4', {});
     expect(new Set(await next(2))).toEqual(new Set(['5a13', '5b1']));
     await db.sql(
-      `insert into fleet.failures (package, signature, sentence, strand, seed, seeds, last_build) values ('p', '', '', 2, 1, 1, 1)`,
+      `insert into fleet.failures (package, signature, message, range, seed, seeds, last_build) values ('p', '', '', 2, 1, 1, 1)`,
     );
     expect((await next(20)).filter((each) => each.startsWith('5a'))).toHaveLength(16);
   });
@@ -270,7 +270,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
   it('explains database errors without revealing the password', async () => {
     const { db } = await fleetOf('newer', '');
     await db.sql(
-      `update fleet.format set format = 2; create schema detcd_taken; create user guest password '${password}'`,
+      `update fleet.format set format = 99; create schema detcd_taken; create user guest password '${password}'`,
     );
     const { url } = postgres;
     for (const [address, name, creates, expected] of [
@@ -279,7 +279,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
       [url.replace('@', '2@'), 'a', true, 'Check the user and the password'],
       [url.replace('fleet:', 'fleet:1/'), 'a', true, 'percent-encoded'],
       [url.replace('fleet', 'guest'), 'a', true, 'needs CREATE'],
-      [url, 'newer', true, 'has format 2'],
+      [url, 'newer', true, 'has format 99'],
       [url, 'taken', true, 'is not a fleet'],
       [url, 'absent', false, 'has no fleet "absent"'],
     ] as const) {

@@ -16,7 +16,7 @@
  * with reasons.
  */
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { missingBrowser } from '../browser/chromium.ts';
@@ -167,6 +167,9 @@ function folderFor(path: string): string {
     if (read(path).includes('\nnpm install')) {
       write(folder, { 'package.json': '{}' });
       cpSync(tarball(), join(folder, basename(tarball())));
+    } else if (read(path).includes(' node_modules/detcd/')) {
+      // The reader runs such a command in the project's root, but this folder is one level below it.
+      symlinkSync(join(equipped(), 'node_modules'), join(folder, 'node_modules'));
     }
     return folder;
   }
@@ -174,7 +177,8 @@ function folderFor(path: string): string {
   const listed = ['ls-files', '--cached', '--others', '--exclude-standard'];
   if (!existsSync(clone))
     for (const file of execFileSync('git', listed, { cwd: root, encoding: 'utf8' }).trim().split('\n'))
-      cpSync(join(root, file), join(clone, file));
+      // git also lists a deleted file until its deletion is staged.
+      if (existsSync(join(root, file))) cpSync(join(root, file), join(clone, file));
   return clone;
 }
 

@@ -27,7 +27,8 @@ npx detcd fleet submit ./billing.ts --forever`,
 npx detcd run recipe-lock --seed 1`,
   'docs/reference/scenarios.md': `
 npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
-npx detcd check h.jsonl  # either`,
+npx detcd check h.jsonl  # either
+npx detcd run ./failover.ts --verbose`,
   'docs/how-to/serve.md': `
 npx detcd serve --help
 npx detcd ctl endpoint hashkv --cluster
@@ -41,8 +42,8 @@ npx detcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir 
 mv data/member/snap data/member/snap.damaged
 npx detcd serve --data-dir data &`,
   'docs/how-to/shrink.md': `
-npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/red  # fails
-npx detcd shrink runs/red/trace.detcd`,
+npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/failed  # fails
+npx detcd shrink runs/failed/trace.detcd`,
   'docs/how-to/swarm.md': `
 npx detcd swarm --help
 cp two-crashes.ts my-scenario.ts
@@ -67,6 +68,7 @@ npm run bench -- checkers  # until linearizability: .* ms
 npm run bench -- porcupine  # until Porcupine
 npm run bench -- elle  # until transactions: .* ms
 npm run bench -- sizes
+npm run bench -- --help
 npm run bench:real  # until s a run
 npm run bench:page -- 1000  # until before the first round
 node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
@@ -78,20 +80,18 @@ export const waitingScript = 'npm run bench:fleet -- 2';
 
 /** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
-  'npm run build && npm pack': 'installed.ts makes the tarball so',
-  'DETCD_RUNS=100000 npm run test:long -- test/checkers -t definition': 'the long checks run them less often',
+  'npm run build && npm pack': 'installed.ts builds the tarball this way',
   'npm run translations': 'the long suite runs the same file',
   'npm run site': 'site.test.ts runs it',
   'npm pack': 'installed.ts runs it',
   'npm run fuzz -- large': 'the fuzz tier runs every target',
   'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install etcd3 vitest@4': 'installed.ts installs these, with others',
-  'npm run format': 'takes a minute; `npm run lint` has the same with --check',
+  'npm run format': 'takes a minute, and `npm run lint` runs it with --check',
   'npm run bench -- sim': 'takes minutes before it prints anything',
-  'node --cpu-prof dist/bench/main.js sim': 'the same',
-  'npx -p node@24': 'no command: it goes before one',
-  'node --trace-migration': "no command: a flag of Node's",
-  'npm audit': "asks the registry's advisories, and so belongs to the release",
+  'node --cpu-prof dist/bench/main.js sim': 'takes minutes, like `npm run bench -- sim`',
+  'node --trace-migration': 'only names a flag of Node',
+  'npm audit': "needs the registry's advisories, so the release workflow runs it",
   'docker compose -f deploy/compose.yaml up -d': 'needs Docker',
   'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
 };

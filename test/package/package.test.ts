@@ -126,7 +126,7 @@ it('the introductory example compiles, finds the double charge and shrinks it', 
   expect(await sh(tsc, folder)).toEqual({ code: 0, output: '' });
   const { code, output } = await sh('npx vitest run', folder);
   expect(output).toMatch(
-    /scenario\/check \(invoice\.test\.ts:10\): invoice \d+ came twice[^]*will do:[^]*timeline\.html/,
+    /scenario\/check \(invoice\.test\.ts:10\): invoice \d+ occurred twice[^]*Shrunk to \d+ of \d+ faults?:[^]*timeline\.html/,
   );
   expect(code).toBe(1);
 });
@@ -147,8 +147,8 @@ describe.concurrent.for([
           check: ({ logs }) => unique(logs('id'), 'id') });`,
     });
     const first = await sh(command, folder);
-    expect(first).toEqual({ code: 1, output: expect.stringContaining('came twice') });
-    const again = /again: (.*)/.exec(first.output.replaceAll('\\\\', '\\'))?.[1] ?? '';
-    expect(await sh(again, folder)).toEqual({ code: 1, output: expect.stringContaining('came twice') });
+    expect(first).toEqual({ code: 1, output: expect.stringContaining('occurred twice') });
+    const reproduce = /reproduce: (.*)/.exec(first.output.replaceAll('\\\\', '\\'))?.[1] ?? '';
+    expect(await sh(reproduce, folder)).toEqual({ code: 1, output: expect.stringContaining('occurred twice') });
   });
 });

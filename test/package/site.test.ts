@@ -34,7 +34,7 @@ it.runIf(hasChromium)(
     await page.getByRole('button', { name: 'Search' }).click();
     await page.locator('#localsearch-input').fill('ShrunkRun');
     await page.locator('.result[href*="reference/detcd.html#shrunkrun"]').first().click();
-    await page.getByText('The faults and requests that are left').first().waitFor();
+    await page.getByText('The remaining faults and requests').first().waitFor();
     const download = await page.getByRole('link', { name: 'Download' }).first().getAttribute('href');
     expect((await (await page.request.get(download ?? '')).body()).length).toBeGreaterThan(1_000_000);
     await page.getByRole('link', { name: 'Viewer' }).first().click();

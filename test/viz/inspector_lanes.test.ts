@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { WatchedChange } from '../../sim/trace/kinds.ts';
 import { modelOf } from './page_model.ts';
 import { keyTracks } from '../../viz/model/operations.ts';
 import { type WatchFlaw, watchTracks } from '../../viz/model/watches.ts';
@@ -47,15 +48,22 @@ function flawsOf(responses: readonly WatchResponse[]): (readonly WatchFlaw[])[] 
   return tracks.find(({ watch }) => watch === 2)?.points.map(({ flaws }) => flaws) ?? [];
 }
 
-const events = (watch: number, ...texts: readonly string[]): WatchResponse => ({
+const put = (key: string, value: string, revision: number): WatchedChange => ({
+  type: 'put',
+  key,
+  value,
+  revision,
+});
+const deletion = (key: string, revision: number): WatchedChange => ({ type: 'delete', key, revision });
+const events = (watch: number, ...changes: readonly WatchedChange[]): WatchResponse => ({
   watch,
   revision: 9,
-  text: { kind: 'events', events: texts },
+  text: { kind: 'events', events: changes },
 });
 const others = [
-  events(1, 'put a = 1 @2'),
-  events(1, 'put b = 2 @3'),
-  events(1, 'delete a @4', 'put z = 1 @5'),
+  events(1, put('a', '1', 2)),
+  events(1, put('b', '2', 3)),
+  events(1, deletion('a', 4), put('z', '1', 5)),
 ];
 
 describe('watch histories', () => {
@@ -69,16 +77,27 @@ describe('watch histories', () => {
   });
 
   it('mark a gap when an event in range is skipped by a later event or a progress notification', () => {
-    expect(flawsOf([...others, events(2, 'put a = 1 @2'), events(2, 'delete a @4')])).toEqual([[], ['gap']]);
+    expect(flawsOf([...others, events(2, put('a', '1', 2)), events(2, deletion('a', 4))])).toEqual([
+      [],
+      ['gap'],
+    ]);
     const report: WatchResponse = { watch: 2, revision: 5, text: { kind: 'progress' } };
-    expect(flawsOf([...others, events(2, 'put a = 1 @2'), report])).toEqual([[], ['gap']]);
+    expect(flawsOf([...others, events(2, put('a', '1', 2)), report])).toEqual([[], ['gap']]);
     expect(
-      flawsOf([...others, events(2, 'put a = 1 @2', 'put b = 2 @3'), events(2, 'delete a @4'), report]),
+      flawsOf([
+        ...others,
+        events(2, put('a', '1', 2), put('b', '2', 3)),
+        events(2, deletion('a', 4)),
+        report,
+      ]),
     ).toEqual([[], [], []]);
   });
 
   it('mark duplicate and out-of-order events', () => {
-    expect(flawsOf([events(2, 'put a = 1 @2'), events(2, 'put a = 1 @2')])).toEqual([[], ['duplicate']]);
-    expect(flawsOf([events(2, 'put b = 2 @3'), events(2, 'put a = 1 @2')])).toEqual([['gap'], ['backward']]);
+    expect(flawsOf([events(2, put('a', '1', 2)), events(2, put('a', '1', 2))])).toEqual([[], ['duplicate']]);
+    expect(flawsOf([events(2, put('b', '2', 3)), events(2, put('a', '1', 2))])).toEqual([
+      ['gap'],
+      ['backward'],
+    ]);
   });
 });

@@ -55,11 +55,11 @@ describe('a UI string', () => {
           duringTerm: 3,
         },
       ),
-      msg('etcd/panic', '{member} panicked: {text}', { member: 'n2', text: 'nobody leads for 5000 ms' }),
+      msg('etcd/panic', '{member} panicked: {text}', { member: 'n2', text: 'no leader for 5000 ms' }),
     ];
     expect(inChinese(() => messages.map(translatedMessage))).toEqual([
       'n2 是任期 4 的领导人，但它的日志中没有该条目：任期 3 的条目 57 在任期 3 就已提交',
-      'n2 异常终止：“nobody leads for 5000 ms”',
+      'n2 异常终止：“no leader for 5000 ms”',
     ]);
   });
 

@@ -70,7 +70,7 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
     build: 'synthetic',
     scenario: 'synthetic-storm',
     description:
-      'The leader is cut off, a member crashes, links lose messages; clients read and write all the while.',
+      'The leader is partitioned, a member crashes and links drop messages, while clients read and write.',
     seed: String(options.seed),
     options: {
       members: options.members,

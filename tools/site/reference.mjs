@@ -4,6 +4,20 @@ import { dirname, join, relative } from 'node:path';
 import { Application, Converter, ReflectionKind } from 'typedoc';
 
 /**
+ * Types that occur in public declarations but that callers never name, so the package does not export them.
+ * TypeDoc reports an entry that is no longer needed.
+ */
+const implementationTypes = [
+  // Generic types that compute a public type.
+  ...['ActionIn', 'ActionOf', 'Branded', 'Comparison', 'FieldNames', 'Flat', 'ItemOf', 'NamedVia'],
+  ...['OperationsOf', 'OwnClientOf', 'StateOf', 'Tagged', 'ValueOf', 'WithOptionals'],
+  // The tables that they compute it from.
+  ...['CallKind', 'calls', 'KnownFaults', 'RequestBodies', 'ResponseBodies'],
+  // The values that scripts yield to the scheduler. Callers only pass them on with `yield*`.
+  ...['HostWait', 'KeeperId', 'Sleep', 'Until', 'WatchId'],
+];
+
+/**
  * Writes one Markdown page per entry point into `pages/reference`. `entries` maps each page's name to a
  * declaration file. Returns false if TypeDoc reports anything, such as an undocumented export, an unexported
  * type or an invalid link.
@@ -46,6 +60,9 @@ export async function writeReference(pages, entries) {
     useCodeBlocks: true,
     groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
     validation: { notExported: true, notDocumented: true, invalidLink: true },
+    intentionallyNotExported: implementationTypes,
+    // The constraint of a type parameter cannot have a docstring.
+    intentionallyNotDocumented: ['detcd.script.Make'],
     // `checkProperties` covers properties.
     requiredToBeDocumented: [
       'Function',
@@ -62,6 +79,8 @@ export async function writeReference(pages, entries) {
   typedoc.converter.on(Converter.EVENT_END, ({ project }) => omitImplementationDetails(project));
   const project = await typedoc.convert();
   if (project === undefined) return false;
+  // TypeDoc validates only the project's own package, and would take that to be tools/site.
+  project.packageName = 'detcd';
   typedoc.validate(project);
   checkProperties(project, typedoc.logger);
   await typedoc.generateOutputs(project);
@@ -104,6 +123,8 @@ function omitImplementationDetails(project) {
 function checkProperties(project, logger) {
   for (const property of project.getReflectionsByKind(ReflectionKind.Property)) {
     if (!property.parent.kindOf(ReflectionKind.ClassOrInterface)) continue;
+    // The fields of etcd's own messages are generated from schemas, and mean what etcd's rpc.proto says.
+    if (project.getSymbolIdFromReflection(property)?.packagePath.includes('/core/api/')) continue;
     const signatures = property.type?.declaration?.signatures ?? [];
     if (![property, ...signatures].some((each) => each.hasComment()))
       logger.warn(`${property.getFriendlyFullName()} (Property) does not have any documentation`);

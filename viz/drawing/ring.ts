@@ -27,7 +27,14 @@ import {
   typeOf,
   visibleEndNs,
 } from '../model/messages.ts';
-import { firstEndingAfter, type Operation, Status } from '../model/operations.ts';
+import {
+  fieldsOf,
+  firstEndingAfter,
+  formatAssignment,
+  isSuccessfulGet,
+  type Operation,
+  Status,
+} from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
@@ -81,39 +88,40 @@ export function copyAt(
     ),
   );
   for (let row = operations.length - 1; row >= 0; row--) {
-    const { label: caption, status, returnEvent } = operations.at(row);
-    if (
-      caption.startsWith('put ') &&
-      status === Status.ok &&
-      trace.arg(returnEvent, returnRevision) <= revision
-    )
-      return caption.slice('put '.length);
+    const operation = operations.at(row);
+    const { method, status, returnEvent } = operation;
+    if (method === 'put' && status === Status.ok && trace.arg(returnEvent, returnRevision) <= revision)
+      return formatAssignment(operation);
   }
   return '';
 }
 
 /** Describes a request for beginners. */
-export function plainCall({ label: caption }: Operation): string {
-  return caption.replace(/^range (.*), serializable$/, 'get $1, quickly');
+export function plainCall({ method, key, request, label }: Operation): string {
+  return method === 'range' && request['serializable'] === true ? `get ${key}, quickly` : label;
 }
 
 /**
- * Shortens a JSON request: `{"op": "get", "path": "/x", "seen": 0}` becomes "get /x", and `["set", "x", "1"]`
- * becomes "set x 1".
+ * Shortens a request whose description is JSON: `{"op": "get", "path": "/x", "seen": 0}` becomes "get /x",
+ * and `["set", "x", "1"]` becomes "set x 1".
  */
-export function shortCall(caption: string): string {
-  if (!/^[[{]/.test(caption)) return caption;
-  const op = /"op": ("[^"]*")/.exec(caption)?.[1];
-  const texts = [...caption.matchAll(/("[^"]*")(:?)/g)].filter(
-    ([, text, colon]) => colon === '' && text !== op,
-  );
-  return [op ?? '', ...texts.map(([text]) => text)].join(' ').replaceAll('"', '').trim() || caption;
+function shortCall({ method, label }: Operation): string {
+  if (method !== 'other' || !/^[[{]/.test(label)) return label;
+  const { op, ...others } = fieldsOf(label);
+  return stringsIn([op, others]).join(' ').trim() || label;
+}
+
+/** Returns the strings in a JSON value, in order, without the field names. */
+function stringsIn(value: unknown): string[] {
+  if (typeof value === 'string') return [value];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(stringsIn) : [];
 }
 
 /** Describes a response for beginners. */
-export function plainResponse({ status, label: caption, result }: Operation): string {
-  if (status !== Status.ok) return translatable('no answer');
-  return caption.startsWith('get ') ? `${caption.slice('get '.length)} ${result}` : result;
+export function plainResponse(operation: Operation): string {
+  const { status, key, result } = operation;
+  if (status !== Status.ok) return translatable('no reply');
+  return isSuccessfulGet(operation) ? `${key} ${result}` : result;
 }
 
 interface RingView {
@@ -409,7 +417,7 @@ export class Ring {
       const isFree = named.every(({ x, y }) => Math.abs(x - cx) > 90 || Math.abs(y - cy) > 24);
       if (hasLabel && isFree && rows.length <= 12 && share > 0.15 && share < 0.85) {
         named.push({ x: cx, y: cy });
-        this.write(messageChip(trace, messages, row).replace(/(?<=[?\uff1f]).*/, ''), cx, cy - 24, 18);
+        this.write(messageChip(trace, messages, row, { hasTerm: false }), cx, cy - 24, 18);
       }
       const opacity = outcome === Outcome.dropped ? 1 - share * share : 1;
       return {
@@ -457,7 +465,7 @@ export class Ring {
       const color = state === 'down' ? palette.fault : isAway ? palette.faint : own;
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
       const label = this.label(machine, state, term, ink);
-      if (this.isRaft && isEtcdMember(machine) && /follower|andidate/.test(state)) {
+      if (this.isRaft && isEtcdMember(machine) && ['follower', 'preCandidate', 'candidate'].includes(state)) {
         const hasEnded = state !== 'follower' && sinceNs === this.atNs;
         timers.push({
           cx,
@@ -562,7 +570,7 @@ export class Ring {
       const [row, last] = [rows[next], rows[next - 1]];
       const call = row === undefined || operations.at(row).startNs > atNs ? null : operations.at(row);
       const caption =
-        call === null ? '' : this.plain === null ? shortCall(call.label) : translated(plainCall(call));
+        call === null ? '' : this.plain === null ? shortCall(call) : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
       const fill = caption === '' ? palette.background : color;
       const box = { x: x - 28, y: y - 18, width: 56, height: 36, rx: 10, stroke: color, fill };
@@ -570,7 +578,13 @@ export class Ring {
       if (this.plain === 'glance') return box;
       this.write(cut(caption), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);
       if (this.plain !== null && caption === '' && last !== undefined)
-        this.write(t`heard: ${translated(plainResponse(operations.at(last)))}`, x, y + 44, 26, palette.muted);
+        this.write(
+          t`received: ${translated(plainResponse(operations.at(last)))}`,
+          x,
+          y + 44,
+          26,
+          palette.muted,
+        );
       const watched = this.model.rare.get(id)?.watched;
       const news = watched?.refs
         .subarray(0, lowerBound(watched.timesNs, atNs + 1))

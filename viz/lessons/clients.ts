@@ -1,4 +1,5 @@
 /** Lessons on what clients can rely on: reads, leases and the storage quota. */
+import { type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import {
@@ -22,13 +23,13 @@ import {
 // --- read index
 
 const stale: EventFinder = returns(({ illegal }) => illegal !== null);
-const isRead = ({ kind }: { readonly kind: number }): boolean => kind === 1;
+const isRead = ({ method }: Operation): boolean => method === 'get';
 
 /** Finds the next read that does not succeed, because it went to the partitioned member. */
 const failedRead: EventFinder = (run, after) => {
   const find = begins(isRead);
   for (let at = find(run, after); at >= 0; at = find(run, at))
-    if ((operationOf(run, at)?.status ?? 0) !== 0) return at;
+    if ((operationOf(run, at)?.status ?? Status.ok) !== Status.ok) return at;
   return -1;
 };
 
@@ -42,43 +43,49 @@ function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][n
 
 export const readIndex: Lesson = {
   id: 'read-index',
-  title: 'A read that asks, and one that does not',
-  summary: 'Why a member can’t answer a read from what it knows, and what it costs to be sure.',
+  title: 'Reads with and without ReadIndex',
+  summary: 'Why a member can’t serve a read from its local state, and what a linearizable read costs.',
   runs: [
     { name: 'with the bug', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
     { name: 'without the bug', scenario: 'bug-local-reads', seed: '3' },
   ],
   steps: [
     {
-      title: 'A follower that is cut off',
-      waits: 'a follower to be cut off',
+      title: 'A partitioned follower',
+      waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
-      text: 'The program has an injected bug (local-reads): a member answers a read from its own state. Three clients write x, three read it. Now a follower is cut off from the other members, but not from its clients.',
+      text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
       question: {
-        prompt: 'A client asks it for x. What comes back?',
-        choices: ['An error', 'What x was when it was cut off, at once', 'The newest value, a little later'],
+        prompt: 'A client reads x from that follower. What does the read return?',
+        choices: [
+          'An error',
+          'The value from before the partition, immediately',
+          'The newest value, a little later',
+        ],
         right: 1,
       },
       reveal: stale,
       answer: ({ run, at, shown }) =>
-        t`${operationOf(run, shown)?.label ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the partition, as quick as always. Nothing about the answer shows that it is old.`,
+        t`${operationOf(run, shown)?.label ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the partition, with the usual latency. Nothing in the response shows that the value is stale.`,
       assert: {
-        claim: 'The read was answered “ok”, and no order of the operations explains it.',
+        claim: 'The read succeeded, and no order of the operations explains its result.',
         holds: ({ run, shown }) =>
-          operationOf(run, shown)?.status === 0 && violationOf(run) !== undefined && !run.info.verdict.passed,
+          operationOf(run, shown)?.status === Status.ok &&
+          violationOf(run) !== undefined &&
+          !run.info.verdict.passed,
       },
     },
     {
-      title: 'What the checker says',
+      title: 'The checker’s report',
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      text: ({ run }) => t`The checker says: ${translatedMessage(violationOf(run))}.`,
+      text: ({ run }) => t`The checker reports: ${translatedMessage(violationOf(run))}.`,
       question: {
-        prompt: 'Had the read begun before that write was acknowledged, would the old value be right?',
+        prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',
         choices: [
-          'Yes: then the read could be placed before the write',
+          'Yes: the read could then be ordered before the write',
           'No: an old value is always wrong',
           'Only if it came from the leader',
         ],
@@ -87,9 +94,9 @@ export const readIndex: Lesson = {
       reveal: (run, after) =>
         returns(({ illegal }) => illegal !== null)(run, after) < 0 ? itsReturn(run, after) : after,
       answer:
-        'Yes. While two operations overlap either may come first. But this write’s client had its answer before the read began: whoever is told “done” must find it done, wherever they ask.',
+        'Yes. Two concurrent operations may take effect in either order. But this write was acknowledged before the read began, so the read must see it, whichever member serves it.',
       assert: {
-        claim: 'The violation names the read and a write that had returned before it began.',
+        claim: 'The violation names the read, and a write that returned before the read began.',
         holds: ({ run }) => {
           const named = (violationOf(run)?.operations ?? []).flatMap((id) => run.operations.byId(id) ?? []);
           const read = named.find(isRead);
@@ -98,49 +105,49 @@ export const readIndex: Lesson = {
       },
     },
     {
-      title: 'How it should be',
+      title: 'The correct protocol',
       run: 1,
-      waits: 'a member to be asked for a value',
+      waits: 'a member to receive a read',
       when: sent('MsgReadIndex'),
       camera: { beforeMs: 4, afterMs: 4 },
       text: ({ run, at }) =>
-        t`The same scenario without the bug. ${laneNameAt(run, at)} has been asked for x, and asks the leader: up to which index must I have applied to answer this?`,
+        t`This is the same scenario without the bug. ${laneNameAt(run, at)} has received a read of x, and asks the leader which index it must apply before it responds.`,
       question: {
-        prompt: 'May the leader answer that at once?',
+        prompt: 'Can the leader respond immediately?',
         choices: [
           'Yes: it is the leader',
-          'No: it makes sure that it still is, with one heartbeat round to a majority',
+          'No: it first confirms its leadership with a round of heartbeats',
           'No: it writes an entry and commits it',
         ],
         right: 1,
       },
       reveal: delivered('MsgReadIndexResp'),
       answer: ({ run, at, shown }) =>
-        t`A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. That takes ${between(run, at, shown)}, and adds nothing to the log. Then the member waits until it has applied that far, and answers.`,
+        t`The leader sends a round of heartbeats: if a majority still follows it, no other leader can have committed a newer entry. That takes ${between(run, at, shown)} and adds nothing to the log. Then the member waits until it has applied that index, and responds.`,
       assert: {
-        claim: 'Between the question and its answer somebody confirmed the leader.',
+        claim: 'A follower acknowledged a heartbeat between the ReadIndex request and its response.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgHeartbeatResp'), at, shown) > 0,
       },
     },
     {
-      title: 'Cut off, again',
+      title: 'Partitioned again',
       run: 1,
       waits: 'the same partition',
       when: (run, after) => failedRead(run, injected('partition')(run, after)),
       camera: { beforeMs: 25, afterMs: 40 },
-      text: 'The follower is cut off as before, and a client asks it for x.',
+      text: 'The follower is partitioned as before, and a client reads x from it.',
       question: {
-        prompt: 'What comes back this time?',
-        choices: ['The old value', 'Nothing: it can’t ask anybody', 'The new value'],
+        prompt: 'What does the read return this time?',
+        choices: ['The old value', 'No value: the follower can’t reach the leader', 'The new value'],
         right: 1,
       },
       reveal: itsReturn,
       answer: ({ run, shown }) =>
-        t`Nothing (${translated(operationOf(run, shown)?.result ?? '')}): who can’t know does not say. The client may ask another member. This is what “consistent” costs in a partition, and etcd pays this price. Whoever wants the quick old answer can ask for it (serializable).`,
+        t`The read returns no value (${translated(operationOf(run, shown)?.result ?? '')}), because the follower can’t confirm that its state is current. The client can retry on another member. In a partition, etcd gives up availability to stay consistent. A client that accepts stale values can request a serializable read instead.`,
       assert: {
-        claim: 'It was not answered with a value, and every guarantee held.',
+        claim: 'The read returned no value, and the run passed every check.',
         holds: ({ run, at, shown }) =>
-          operationOf(run, shown)?.status !== 0 &&
+          operationOf(run, shown)?.status !== Status.ok &&
           run.info.verdict.passed &&
           nsOf(run, shown) > nsOf(run, at),
       },
@@ -151,9 +158,11 @@ export const readIndex: Lesson = {
 
 // --- lease expiry
 
-const succeeded = (beginning: string) => (operation: { readonly label: string; readonly status: number }) =>
-  operation.label.startsWith(beginning) && operation.status === 0;
-const renewed = returns(succeeded('renew lease'));
+const succeeded = (method: string) => (operation: Operation) =>
+  operation.method === method && operation.status === Status.ok;
+const isTakeover = ({ method, key, request }: Operation): boolean =>
+  method === 'put' && key === 'lock' && request['value'] === 'held by c2';
+const renewed = returns(succeeded('leaseKeepAlive'));
 const watchNotified = event('watched', (run, at) => run.trace.arg(at, 2) > 0);
 
 function lastRenewal(run: RunModel): number {
@@ -165,52 +174,56 @@ function lastRenewal(run: RunModel): number {
 export const leaseExpiry: Lesson = {
   id: 'lease',
   title: 'A lease expires',
-  summary: 'How a key can belong to somebody who is alive, and be free when they are not.',
+  summary: 'How a key can belong to a client while it is alive, and be released when it fails.',
   runs: [{ name: 'lease', scenario: 'lesson-lease-expiry', seed: '1' }],
   steps: [
     {
-      title: 'A key with an end',
+      title: 'A key with a lease',
       waits: 'c1 to get its lease',
-      when: returns(succeeded('grant a lease')),
+      when: returns(succeeded('leaseGrant')),
       camera: { beforeMs: 80, afterMs: 60 },
-      text: 'c1 is granted a lease of 2 s, and puts the key “lock” under it. The key lives as long as the lease.',
+      text: 'c1 is granted a lease of 2 s, and attaches the key “lock” to it. The key exists as long as the lease does.',
       question: {
         prompt: 'How often does its client library renew a lease of 2 s?',
-        choices: ['Every 2 s', 'Every third of it', 'Never: as long as the connection stands it lives'],
+        choices: [
+          'Every 2 s',
+          'Three times per lease period',
+          'Never: the lease lasts as long as the connection',
+        ],
         right: 1,
       },
       reveal: thereafter(renewed, renewed),
       answer:
-        'Every 0.67 s: if one renewal is lost, the next still comes in time. A connection proves nothing; only the leader’s clock and a renewal that reached it do.',
+        'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time. An open connection does not keep a lease alive: only a renewal that reaches the leader does.',
       assert: {
-        claim: 'Two renewals lie a third of the lease apart.',
+        claim: 'Two consecutive renewals are a third of the TTL apart.',
         holds: ({ run, shown }) => {
-          const before = renewed(run, returns(succeeded('grant a lease'))(run, -1));
+          const before = renewed(run, returns(succeeded('leaseGrant'))(run, -1));
           const ns = nsOf(run, shown) - nsOf(run, before);
           return ns > 600_000_000 && ns < 800_000_000;
         },
       },
     },
     {
-      title: 'c1 is gone',
-      waits: 'c1 to be cut off',
+      title: 'c1 is unreachable',
+      waits: 'c1 to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 500, afterMs: 100 },
-      text: 'c1 is cut off from every member. c2 watches the key and waits for its turn.',
+      text: 'c1 is partitioned from every member. c2 watches the key and waits to acquire the lock.',
       question: {
-        prompt: 'Who takes the key away?',
+        prompt: 'Which machine decides to delete the key?',
         choices: [
           'Every member, by its own clock',
-          'The leader: it proposes the end of the lease, and the log does the same on all',
-          'c2, when it gets impatient',
+          'The leader: it proposes revoking the lease, and every member applies that entry',
+          'c2, when it stops waiting',
         ],
         right: 1,
       },
       reveal: watchNotified,
       answer: ({ run, shown }) =>
-        t`The leader counts. ${between(run, lastRenewal(run), shown)} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.`,
+        t`The leader tracks the expiry. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision.`,
       assert: {
-        claim: 'The key went more than 2 s after the last renewal, and less than 4 s.',
+        claim: 'The key was deleted between 2 s and 4 s after the last renewal.',
         holds: ({ run, shown }) => {
           const ns = nsOf(run, shown) - nsOf(run, lastRenewal(run));
           return ns > 2_000_000_000 && ns < 4_000_000_000;
@@ -220,52 +233,49 @@ export const leaseExpiry: Lesson = {
     {
       title: 'c2 takes over',
       waits: 'c2 to take the key',
-      when: begins(({ label: text }) => text.startsWith('put lock = held by c2')),
+      when: begins(isTakeover),
       camera: { beforeMs: 900, afterMs: 60 },
-      text: 'c2 puts the key. c1 is still running, somewhere, and hears nothing.',
+      text: 'c2 puts the key. c1 is still running, but receives no responses.',
       question: {
-        prompt: 'What must c1 think of its lock?',
+        prompt: 'What must c1 assume about its lock?',
         choices: [
-          'It holds it until somebody tells it otherwise',
-          'It lost it when 2 s had passed on its own clock since its last renewal',
+          'It holds the lock until it is notified otherwise',
+          'It lost the lock 2 s after its last renewal, by its own clock',
           'It can ask a member that it reaches',
         ],
         right: 1,
       },
-      reveal: returns(({ label: text }) => text.startsWith('put lock = held by c2')),
+      reveal: returns(isTakeover),
       answer:
-        'Silence is an answer. Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works at the same time as the next holder. What is written under a lock should name the lock’s revision, so that late writes can be refused.',
+        'Without a response, c1 must assume that the lease has expired. The outcome of its last renewal is unknown, so if it kept working it could overlap with the next holder. Writes under a lock should include the lock’s revision as a fencing token, so that late writes can be rejected.',
       assert: {
-        claim: 'c2 has the key, and c1’s last attempt to renew was not answered.',
+        claim: 'c2 has the key, and c1’s last renewal got no response.',
         holds: ({ run, shown }) => {
           const put = operationOf(run, shown);
           const silent = returns(
-            (operation) => operation.label.startsWith('renew lease') && operation.status === 2,
+            (operation) => operation.method === 'leaseKeepAlive' && operation.status === Status.unknown,
           )(run, -1);
-          return put?.status === 0 && silent >= 0 && silent < shown;
+          return put?.status === Status.ok && silent >= 0 && silent < shown;
         },
       },
     },
   ],
-  end: 'A lease is a guarantee with a clock on both sides: the holder must stop before the giver takes back.',
+  end: 'A lease depends on clocks on both sides: the holder must stop working before the cluster revokes it.',
 };
 
 // --- quota alarm
 
-interface OperationSummary {
-  readonly label: string;
-  readonly status: number;
-  readonly result: string;
-}
-
-const isPut = ({ label }: OperationSummary): boolean => label.startsWith('put big/');
-const refused = returns((operation) => isPut(operation) && operation.result.includes('space exceeded'));
-const stored = returns((operation) => isPut(operation) && operation.status === 0);
+const isPut = ({ method, key }: Operation): boolean => method === 'put' && key.startsWith('big/');
+/** etcd's ErrNoSpace. Its text is part of etcd's API. */
+const noSpace = 'etcdserver: mvcc: database space exceeded';
+const defragmented = returns(({ method }) => method === 'defragment');
+const refused = returns((operation) => isPut(operation) && operation.response['value'] === noSpace);
+const stored = returns((operation) => isPut(operation) && operation.status === Status.ok);
 
 export const quotaAlarm: Lesson = {
   id: 'quota',
-  title: 'The quota’s alarm',
-  summary: 'Why a database of a few keys can be full, and what it takes to write again.',
+  title: 'The storage quota alarm',
+  summary: 'Why a database with only a few keys can fill up, and how to make it writable again.',
   runs: [{ name: 'quota', scenario: 'lesson-quota-alarm', seed: '1' }],
   steps: [
     {
@@ -273,11 +283,11 @@ export const quotaAlarm: Lesson = {
       waits: 'the first write',
       when: stored,
       camera: { beforeMs: 300, afterMs: 300 },
-      text: 'A client writes 1,000 bytes at a time, to forty keys in turn. All present values together are 40 KB. The members refuse to let their databases grow beyond 160 KB (etcd’s default: 2 GB).',
+      text: 'A client writes 1,000 bytes at a time, to forty keys in turn. The current values total 40 KB. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
       question: {
-        prompt: 'Will it ever be full?',
+        prompt: 'Will the database ever be full?',
         choices: [
-          'No: a new value takes the place of the old one',
+          'No: a new value replaces the old one',
           'Yes: every revision of every key is kept',
           'Only if there are more keys',
         ],
@@ -285,37 +295,37 @@ export const quotaAlarm: Lesson = {
       },
       reveal: refused,
       answer: ({ run, at, shown }) =>
-        t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. The history is there so that watches can go on and reads can look back. Somebody must say how far back is enough.`,
+        t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. etcd keeps old revisions so that watches can resume and clients can read past states. An operator or an auto-compaction policy must decide how many to keep.`,
       assert: {
-        claim: 'Forty keys were written at least twice each, and then there was no room.',
+        claim: 'Each of the forty keys was written at least twice before the database was full.',
         holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
       },
     },
     {
       title: 'What still works',
       waits: 'a read',
-      when: begins(({ label }) => label.startsWith('range') || label.startsWith('get')),
+      when: begins(({ method }) => method === 'range' || method === 'get'),
       camera: { beforeMs: 500, afterMs: 40 },
-      text: 'One member’s refusal has become an alarm, by way of the log: no member takes writes that need room, or they would come to differ.',
+      text: 'One member’s rejection has raised an alarm through the log: every member now rejects writes that need space, so the replicas stay identical.',
       question: {
         prompt: 'Do reads work?',
-        choices: ['Yes, and deletes and compactions, too', 'No, nothing does', 'Only at some members'],
+        choices: ['Yes, and so do deletes and compactions', 'No, nothing does', 'Only at some members'],
         right: 0,
       },
       reveal: itsReturn,
       answer:
-        'Reading needs no room, and deleting and compacting are the way out. The alarm stops what grows.',
+        'Reads need no space, and deletes and compactions are needed to recover. The alarm blocks only requests that grow the database.',
       assert: {
-        claim: 'The read was answered.',
-        holds: ({ run, shown }) => operationOf(run, shown)?.status === 0,
+        claim: 'The read succeeded.',
+        holds: ({ run, shown }) => operationOf(run, shown)?.status === Status.ok,
       },
     },
     {
-      title: 'Making room',
+      title: 'Freeing space',
       waits: 'the keys to be deleted',
-      when: begins(({ label }) => label.startsWith('delete')),
+      when: begins(({ method }) => method === 'deleteRange'),
       camera: { beforeMs: 300, afterMs: 60 },
-      text: 'A person deletes the keys.',
+      text: 'An operator deletes the keys.',
       question: {
         prompt: 'Is that enough to make the file smaller?',
         choices: [
@@ -325,42 +335,30 @@ export const quotaAlarm: Lesson = {
         ],
         right: 1,
       },
-      reveal: thereafter(
-        returns(({ label }) => label.startsWith('defragment')),
-        thereafter(
-          returns(({ label }) => label.startsWith('defragment')),
-          returns(({ label }) => label.startsWith('defragment')),
-        ),
-      ),
+      reveal: thereafter(defragmented, thereafter(defragmented, defragmented)),
       answer:
-        'Deleting adds a revision that says so. Compacting throws the old revisions away, which leaves free pages in the file; defragmenting rewrites the file without them, on one member after the other, while that one does nothing else.',
+        'A delete only adds a tombstone at a new revision. Compaction discards old revisions and leaves free pages in the file, and defragmentation then rewrites the file on each member in turn, blocking that member meanwhile.',
       assert: {
-        claim: 'It was compacted before it was defragmented.',
-        holds: ({ run, at, shown }) =>
-          count(
-            run,
-            returns(({ label, status }) => label.startsWith('compact') && status === 0),
-            at,
-            shown,
-          ) === 1,
+        claim: 'The store was compacted before it was defragmented.',
+        holds: ({ run, at, shown }) => count(run, returns(succeeded('compact')), at, shown) === 1,
       },
     },
     {
-      title: 'There is room again',
+      title: 'Space is available again',
       waits: 'the files to be small',
-      when: begins(({ label }) => label.startsWith('alarm')),
+      when: begins(({ method }) => method === 'alarm'),
       camera: { beforeMs: 350, afterMs: 150 },
       text: 'The databases are small now.',
       question: {
-        prompt: 'Are writes taken?',
-        choices: ['Yes, there is room', 'Not before the alarm is disarmed by hand', 'After a restart'],
+        prompt: 'Are writes accepted?',
+        choices: ['Yes, there is space', 'Not until an operator disarms the alarm', 'After a restart'],
         right: 1,
       },
       reveal: stored,
       answer: ({ run, at, shown }) =>
-        t`The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it has been taken back, and the next put is stored.`,
+        t`The alarm is part of the replicated state, and stays until an operator disarms it. ${between(run, at, shown)} later it has been disarmed, and the next put succeeds.`,
       assert: {
-        claim: 'No put was stored between the refusal and the end of the alarm.',
+        claim: 'No put succeeded between the first rejection and the disarming of the alarm.',
         holds: ({ run, shown }) => {
           const first = refused(run, -1);
           return count(run, stored, first, shown) === 1 && first < shown;
@@ -368,5 +366,5 @@ export const quotaAlarm: Lesson = {
       },
     },
   ],
-  end: 'Delete, compact, defragment, disarm. The quota protects the members from each other’s growth, not from yours.',
+  end: 'To recover: delete, compact, defragment and disarm. The quota protects the cluster from running out of space, but does not clean up your data.',
 };

@@ -1,5 +1,5 @@
 /**
- * Five lessons for readers who have never heard of Raft. Each step introduces one idea, and the stage shows
+ * Five lessons for readers with no knowledge of Raft. Each step introduces one idea, and the stage shows
  * only the concepts taught so far.
  *
  * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step asserts
@@ -60,13 +60,13 @@ function requestTarget(run: RunModel, invoke: number): number {
 }
 
 /** Returns the minority side of the run's partition. */
-function cutOff(run: RunModel): readonly number[] {
+function minority(run: RunModel): readonly number[] {
   return (
     JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as { readonly from: readonly number[] }
   ).from;
 }
 
-const away = (run: RunModel): number => cutOff(run)[0] ?? 0;
+const isolated = (run: RunModel): number => minority(run)[0] ?? 0;
 const names = (run: RunModel, lanes: readonly number[]): string =>
   lanes.map((lane) => nameOf(run, lane)).reduce((before, name) => t`${before} and ${name}`);
 const alive = (run: RunModel, at: number): number =>
@@ -85,7 +85,7 @@ const agree: Lesson = {
   steps: [
     {
       title: 'One number',
-      waits: 'somebody to store a number',
+      waits: 'a number to be stored',
       when: requests('put x = 1'),
       camera,
       text: 'The circles n1 to n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
@@ -108,21 +108,21 @@ const agree: Lesson = {
       when: requests('put x = 2'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run }) =>
-        t`The *network* (the lines) breaks: ${names(run, cutOff(run))} is cut off from the others. Now c1 puts x = 2.`,
+        t`The *network* (the lines) breaks: ${names(run, minority(run))} is cut off from the others. Now c1 puts x = 2.`,
       question: {
-        prompt: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
+        prompt: ({ run }) => t`What will the copy on ${nameOf(run, isolated(run))} be?`,
         choices: ['x = 1', 'x = 2', 'It forgets x'],
         right: 0,
       },
       reveal: returnedAnd(copied(2, 2)),
       answer: ({ run }) =>
-        t`Two copies say 2, and c1 hears “done”. But ${nameOf(run, away(run))} still says 1.`,
+        t`Two copies are now 2, and c1 gets the reply “done”. But ${nameOf(run, isolated(run))} still has 1.`,
       assert: {
-        claim: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
+        claim: 'The client got “done”. Two machines have 2, and the one that is cut off has 1.',
         holds: ({ run, at, shown }) =>
           succeeded(run, at) &&
           holders(run, shown, 2).length === 2 &&
-          holders(run, shown, 1).join() === cutOff(run).join(),
+          holders(run, shown, 1).join() === minority(run).join(),
       },
     },
     {
@@ -131,21 +131,21 @@ const agree: Lesson = {
       when: requests('get x, quickly'),
       camera,
       text: ({ run }) =>
-        t`c2 asks ${nameOf(run, away(run))}: *get* x, quickly. That means: “tell me x, without asking the others”.`,
-      question: { prompt: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
+        t`c2 asks ${nameOf(run, isolated(run))}: *get* x, quickly. That means: “return your copy of x, without checking with the others”.`,
+      question: { prompt: 'What does c2 receive?', choices: ['x = 2', 'x = 1', 'No reply'], right: 1 },
       reveal: itsReturn,
-      answer: 'c1 has stored 2, but c2 hears 1. If x counts free seats on a plane, that is a problem.',
+      answer: 'c1 has stored 2, but c2 receives 1. If x counts free seats on a plane, that is a problem.',
       assert: {
-        claim: 'c2 asked the machine that is cut off, and heard 1 after 2 was stored.',
+        claim: 'c2 asked the machine that is cut off, and received 1 after 2 was stored.',
         holds: ({ run, at }) =>
           laneNameAt(run, at) === 'c2' &&
-          requestTarget(run, at) === away(run) &&
+          requestTarget(run, at) === isolated(run) &&
           operationOf(run, at)?.result === 'x = 1' &&
           holders(run, at, 2).length === 2,
       },
     },
   ],
-  end: 'Copies can differ. So machines must *agree*: a client hears the newest number, or nothing.',
+  end: 'Copies can differ. So machines must *agree*: a client receives the newest number, or nothing.',
 };
 
 // --- one machine dies
@@ -153,7 +153,7 @@ const agree: Lesson = {
 const oneDies: Lesson = {
   id: 'one-dies',
   title: 'One machine dies',
-  summary: 'Three machines go on when one of them stops.',
+  summary: 'How three machines keep working when one of them stops.',
   plain: 'copies',
   runs: [{ name: 'with three machines', scenario: 'lesson-one-dies', seed: '1' }],
   steps: [
@@ -170,9 +170,9 @@ const oneDies: Lesson = {
         right: 1,
       },
       reveal: returnedAnd(copied(2, 2)),
-      answer: 'Two of three are enough: c1 hears “done”.',
+      answer: 'Two of three are enough: c1 receives “done”.',
       assert: {
-        claim: 'All three had 1. With one of them dead, two stored 2 and c1 heard “done”.',
+        claim: 'All three had 1. With one of them dead, two stored 2 and c1 received “done”.',
         holds: ({ run, at, shown }) =>
           holders(run, at, 1).length === 3 &&
           [at, shown].every((each) => alive(run, each) === 2) &&
@@ -188,12 +188,12 @@ const oneDies: Lesson = {
       camera,
       text: ({ run, at }) => t`${laneNameAt(run, at)} starts again with its old copy, x = 1.`,
       question: {
-        prompt: 'What will the copies say?',
-        choices: ['All say 1', 'All say 2', 'They still differ'],
+        prompt: 'What will the copies be?',
+        choices: ['All are 1', 'All are 2', 'They still differ'],
         right: 1,
       },
       reveal: copied(2, 3),
-      answer: ({ run, at }) => t`${laneNameAt(run, at)} is sent what it has missed.`,
+      answer: ({ run, at }) => t`${laneNameAt(run, at)} receives the change that it missed.`,
       assert: {
         claim: 'It came back with 1. Now all three have 2, and no client asked for anything.',
         holds: ({ run, at, shown }) =>
@@ -216,22 +216,22 @@ const leader: Lesson = {
   runs: [{ name: 'leader', scenario: 'lesson-leader', seed: '1' }],
   steps: [
     {
-      title: 'Who decides?',
-      waits: 'the first timer to end',
+      title: 'Which machine decides?',
+      waits: 'the first timer to expire',
       when: becomes('candidate'),
       camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
         t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${laneNameAt(run, at)} ends first: it becomes a *candidate*.`,
       question: {
-        prompt: 'How does it get to lead?',
+        prompt: 'How does it become the leader?',
         choices: ['Being first is enough', 'It asks the others', 'A client chooses it'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, at }) =>
-        t`It asks for *votes*: this is an *election*. With two of three, its own included, ${laneNameAt(run, at)} leads.`,
+        t`It asks for *votes*: this is an *election*. With two of three, including its own, ${laneNameAt(run, at)} becomes the leader.`,
       assert: {
-        claim: 'Nobody led before. The first candidate leads after one vote of another machine.',
+        claim: 'There was no leader before. The first candidate won after one vote from another machine.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === 0 &&
           laneOf(run, shown) === laneOf(run, at) &&
@@ -244,15 +244,15 @@ const leader: Lesson = {
       when: crash,
       camera: { ...camera, beforeMs: 700 },
       text: ({ run, at }) =>
-        t`The leader keeps saying “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${laneNameAt(run, at)}, the leader, dies.`,
+        t`The leader keeps sending “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${laneNameAt(run, at)}, the leader, dies.`,
       question: {
         prompt: 'How do the followers find out?',
-        choices: ['It says goodbye', 'A timer ends', 'A client tells them'],
+        choices: ['It says goodbye', 'A timer ends', 'A client notifies them'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, shown }) =>
-        t`No heartbeat comes, so a timer ends. ${laneNameAt(run, shown)} wins a new election.`,
+        t`No heartbeat arrives, so a timer ends. ${laneNameAt(run, shown)} wins a new election.`,
       assert: {
         claim:
           'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
@@ -276,7 +276,7 @@ const leader: Lesson = {
 const term: Lesson = {
   id: 'term',
   title: 'A term',
-  summary: 'Two machines believe that they lead. A number says which one is right.',
+  summary: 'Two machines each act as the leader. A number decides which one is right.',
   plain: 'terms',
   runs: [{ name: 'term', scenario: 'lesson-term', seed: '1' }],
   steps: [
@@ -294,12 +294,12 @@ const term: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`A candidate counts one up: ${laneNameAt(run, shown)} leads in term 3. ${laneNameAt(run, at)} knows nothing of it.`,
+        t`A candidate adds one to the term: ${laneNameAt(run, shown)} leads in term 3. ${laneNameAt(run, at)} does not know this.`,
       assert: {
         claim: 'The paused leader is still in term 2. Another machine leads in term 3.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === laneOf(run, at) &&
-          away(run) === laneOf(run, at) &&
+          isolated(run) === laneOf(run, at) &&
           arg(run, becomes('candidate')(run, -1), 'role', 'term') === 2 &&
           termOf(run, laneOf(run, at), shown) === 2 &&
           arg(run, shown, 'role', 'term') === 3,
@@ -307,15 +307,15 @@ const term: Lesson = {
     },
     {
       title: 'Two leaders?',
-      waits: 'the old leader to go on',
+      waits: 'the old leader to resume',
       when: injected('heal'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run, at }) =>
-        t`${nameOf(run, away(run))} is back, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too.`,
+        t`${nameOf(run, isolated(run))} is back, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too.`,
       question: {
-        prompt: 'Who gives way?',
+        prompt: 'Which one stops leading?',
         choices: [
-          ({ run }) => t`${nameOf(run, away(run))} (term 2)`,
+          ({ run }) => t`${nameOf(run, isolated(run))} (term 2)`,
           ({ run, at }) => t`${nameOf(run, leaderAt(run, at))} (term 3)`,
           'Both',
         ],
@@ -326,17 +326,17 @@ const term: Lesson = {
         t`${laneNameAt(run, shown)} sees term 3 in a message, and becomes a follower.`,
       assert: {
         claim:
-          'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
+          'Two machines acted as the leader. The one from term 2 is now a follower in term 3, and the other still leads.',
         holds: ({ run, at, shown }) =>
           run.members.filter(({ id }) => stateOf(run, id, at).role?.role === Role.leader).length === 2 &&
-          laneOf(run, shown) === away(run) &&
-          termOf(run, away(run), at) === 2 &&
+          laneOf(run, shown) === isolated(run) &&
+          termOf(run, isolated(run), at) === 2 &&
           arg(run, shown, 'role', 'term') === 3 &&
           leaderAt(run, shown) === leaderAt(run, at),
       },
     },
   ],
-  end: 'Whoever sees a higher term gives way.',
+  end: 'A leader that sees a higher term becomes a follower.',
 };
 
 // --- a majority
@@ -344,7 +344,7 @@ const term: Lesson = {
 const majority: Lesson = {
   id: 'majority',
   title: 'A majority',
-  summary: 'How many machines are enough, and why there are never two truths.',
+  summary: 'How many machines are enough, and why two groups can never both accept changes.',
   plain: 'terms',
   runs: [{ name: 'majority', scenario: 'lesson-majority', seed: '1' }],
   steps: [
@@ -355,7 +355,7 @@ const majority: Lesson = {
       camera: { ...camera, beforeMs: 500 },
       text: 'Now there are five machines, and two die. c1 puts x = 1.',
       question: {
-        prompt: 'Will c1 hear “done”?',
+        prompt: 'Will c1 receive “done”?',
         choices: ['Yes: three are enough', 'No: four are needed', 'No: all five are needed'],
         right: 0,
       },
@@ -363,7 +363,7 @@ const majority: Lesson = {
       answer:
         'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five.',
       assert: {
-        claim: 'Three of five machines were alive. They stored it, and c1 heard “done”.',
+        claim: 'Three of five machines were alive. They stored it, and c1 received “done”.',
         holds: ({ run, at, shown }) =>
           run.members.length === 5 &&
           alive(run, shown) === 3 &&
@@ -378,43 +378,43 @@ const majority: Lesson = {
       when: requests('put x = 2'),
       camera,
       text: ({ run, at }) =>
-        t`All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, requestTarget(run, at))}, the leader: put x = 2.`,
+        t`All five are back. Then the network breaks: ${names(run, minority(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, requestTarget(run, at))}, the leader: put x = 2.`,
       question: {
-        prompt: 'Will c1 hear “done” this time?',
+        prompt: 'Will c1 receive “done” this time?',
         choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No: two are too few'],
         right: 2,
       },
       reveal: returnedAnd(becomes('leader')),
       answer: ({ run, shown }) =>
-        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+        t`Two of five are not a majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
-        claim: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
+        claim: 'The old leader’s side has two machines, and no copy is 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>
           alive(run, at) === 5 &&
-          cutOff(run).length === 2 &&
-          cutOff(run).includes(requestTarget(run, at)) &&
+          minority(run).length === 2 &&
+          minority(run).includes(requestTarget(run, at)) &&
           requestTarget(run, at) === leaderAt(run, at) &&
           !succeeded(run, at) &&
           holders(run, shown, 1).length === 5 &&
-          ![0, ...cutOff(run)].includes(leaderAt(run, shown)),
+          ![0, ...minority(run)].includes(leaderAt(run, shown)),
       },
     },
     {
       title: 'Together again',
-      waits: 'the network to be whole',
+      waits: 'the network to be repaired',
       when: injected('heal'),
       camera: { ...camera, beforeMs: 1200 },
-      text: 'c2 has asked the new leader: put x = 3, and has heard “done”. Now the network is whole again.',
+      text: 'c2 has sent put x = 3 to the new leader, and has received “done”. Now the network is repaired.',
       question: {
-        prompt: 'What will the five copies say?',
-        choices: ['All say 2', 'All say 3', 'Two say 2, three say 3'],
+        prompt: 'What will the five copies be?',
+        choices: ['All are 2', 'All are 3', 'Two are 2, three are 3'],
         right: 1,
       },
       reveal: copied(3, 5),
       answer:
-        'What a majority has stored stays. Five machines cannot make two groups of three, so only one side can ever go on. That is why there are never two truths.',
+        'A change that a majority has stored is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That is why the sides never accept conflicting changes.',
       assert: {
-        claim: 'c2 heard “done” for x = 3. All five have 3 now, and no copy ever said 2.',
+        claim: 'c2 received “done” for x = 3. All five have 3 now, and no copy was ever 2.',
         holds: ({ run, at, shown }) => {
           const put = requests('put x = 3')(run, -1);
           return (
@@ -429,7 +429,7 @@ const majority: Lesson = {
       },
     },
   ],
-  end: 'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow. The next lessons look closer.',
+  end: 'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow. The next lessons go into more detail.',
 };
 
 export const fromZero: readonly Lesson[] = [agree, oneDies, leader, term, majority];

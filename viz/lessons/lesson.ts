@@ -81,7 +81,7 @@ export interface Lesson {
   /** The kebab-case id used in URLs. */
   readonly id: string;
   readonly title: string;
-  /** One sentence on what the lesson teaches. */
+  /** A one-line summary of what the lesson teaches. */
   readonly summary: string;
   /**
    * Marks a beginner lesson. It opens on a simplified stage at this level, with the viewer's tools hidden.

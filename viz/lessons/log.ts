@@ -39,30 +39,29 @@ const carriesEntries = sent('MsgApp', (run, at) => arg(run, at, 'send', 'entries
 export const replication: Lesson = {
   id: 'replication',
   title: 'A write is replicated',
-  summary:
-    'What happens between a client’s put and its answer, and how a member catches up that missed something.',
+  summary: 'What happens between a client’s put and its response, and how a lagging member catches up.',
   runs: [{ name: 'replication', scenario: 'lesson-replication', seed: '1' }],
   steps: [
     {
-      title: 'An entry for the log',
+      title: 'A new log entry',
       waits: 'a put to begin',
       when: thereafter(becomes('leader'), thereafter(returns(isPut), begins(isPut))),
       camera: { beforeMs: 15, afterMs: 12 },
-      text: 'A client asks some member to put a value; whoever is asked passes it on to the leader, which appends an entry to its log. The entry must come to the others’ logs, and to disks.',
+      text: 'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log. The entry must be replicated to the other members and written to disk.',
       question: {
         prompt: 'What does the leader do first?',
         choices: [
           'It syncs the entry to its own disk, then sends it',
-          'It sends it to the others while its own disk still works',
-          'It answers the client',
+          'It sends the entry to the followers while its own disk is still syncing',
+          'It responds to the client',
         ],
         right: 1,
       },
       reveal: carriesEntries,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} sends at once; its own disk is one of three, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
+        t`${laneNameAt(run, shown)} sends the entry immediately, because its own disk is just one of three (Raft thesis, 10.2.1). Its own fsync is still in progress.`,
       assert: {
-        claim: 'The append left before the leader’s disk was done.',
+        claim: 'The leader sent the append before its own fsync completed.',
         holds: ({ run, shown }) => {
           const starts = event('syncStart', (r, e) => laneOf(r, e) === laneOf(run, shown));
           const near = starts(run, shown - 12);
@@ -72,39 +71,39 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'The first answer',
-      waits: 'the first answer to the append',
+      title: 'The first acknowledgement',
+      waits: 'the first response to the append',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 40, afterMs: 6 },
-      text: 'One of the two followers has the entry on its disk and says so. The other one’s answer has not come yet.',
+      text: 'One of the two followers has synced the entry to disk and acknowledges it. The other follower’s response has not arrived yet.',
       question: {
         prompt: 'What does the leader know now?',
         choices: [
           'The entry is committed: two of three have it',
-          'Nothing yet: it needs all answers',
-          'It may tell the client, but not commit',
+          'Nothing yet: it needs every response',
+          'It may respond to the client, but not commit',
         ],
         right: 0,
       },
       reveal: (run, at) => leaderCommits(run, at - 6),
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
+        t`${laneNameAt(run, shown)} counts a majority, including itself, and marks the entry as committed: every later leader will have it. Then it applies the entry.`,
       assert: {
-        claim: 'One answer was enough.',
+        claim: 'One acknowledgement was enough.',
         holds: ({ run, at, shown }) =>
           laneOf(run, at) === laneOf(run, shown) && run.trace.timesNs[at] === run.trace.timesNs[shown],
       },
     },
     {
       title: 'The followers',
-      waits: 'the other follower to answer',
+      waits: 'the other follower to respond',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
       text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
       question: {
         prompt: 'How do they learn it?',
         choices: [
-          'From the next message of the leader: each carries its commit index',
+          'From the leader’s next message, which carries its commit index',
           'They ask each other and count',
           'By a second fsync',
         ],
@@ -112,9 +111,9 @@ export const replication: Lesson = {
       },
       reveal: followerCommits,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
+        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower always lags slightly behind its leader, so it can’t serve linearizable reads on its own.`,
       assert: {
-        claim: 'The follower knew it after the leader, never before.',
+        claim: 'The follower’s commit index did not exceed the leader’s.',
         holds: ({ run, shown }) => {
           const leader = leaderAt(run, shown);
           const { commit } = stateOf(run, leader, shown);
@@ -123,21 +122,21 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'One is cut off',
+      title: 'A follower is partitioned',
       waits: 'a partition',
       when: injected('partition'),
       camera: { beforeMs: 60, afterMs: 20 },
-      text: 'A follower is cut off from the other two.',
+      text: 'A follower is partitioned from the other two members.',
       question: {
-        prompt: 'What becomes of the next put?',
-        choices: ['It waits until all are back', 'It is answered as before', 'It is refused'],
+        prompt: 'What happens to the next put?',
+        choices: ['It waits until all are back', 'It succeeds as before', 'It is rejected'],
         right: 1,
       },
       reveal: thereafter(begins(isPut), itsReturn),
       answer: ({ run, shown }) =>
-        t`It is done: two of three are a majority. The leader goes on sending to the third, and its messages are lost. ${laneNameAt(run, shown)} notices nothing.`,
+        t`It succeeds, because two of three are a majority. The leader keeps sending to the third member, but those messages are dropped. ${laneNameAt(run, shown)} notices nothing.`,
       assert: {
-        claim: 'The put was acknowledged, and the member that is cut off does not know of it.',
+        claim: 'The put was acknowledged, and the partitioned member has not committed it.',
         holds: ({ run, shown }) => {
           const states = run.members.map(({ id }) => stateOf(run, id, shown).commit);
           return run.trace.arg(shown, 1) === 0 && Math.min(...states) < Math.max(...states);
@@ -145,17 +144,17 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'The partition is over',
+      title: 'The partition heals',
       waits: 'the partition to heal',
       when: injected('heal'),
       camera: { beforeMs: 60, afterMs: 20 },
       text: 'The partition heals. The follower lacks the entries of the last 0.7 s.',
       question: {
-        prompt: 'Who finds out what it lacks?',
+        prompt: 'Which member works out what is missing?',
         choices: [
-          'The follower: it asks for what is missing',
-          'The leader: a message that does not fit is refused, with a hint where to go on from',
-          'Nobody; it gets a copy of everything',
+          'The follower: it requests the missing entries',
+          'The leader: the follower rejects an append that does not match, with a hint where to resume',
+          'Neither: the follower gets a full copy',
         ],
         right: 1,
       },
@@ -164,10 +163,9 @@ export const replication: Lesson = {
         onItsLane(event('append')),
       ),
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the partition healed it has what it missed.`,
+        t`${laneNameAt(run, shown)} rejects an append that does not follow its last entry, and reports where its log ends. The leader resends from there, and ${between(run, at, shown)} after the partition healed the follower has caught up.`,
       assert: {
-        claim:
-          'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
+        claim: 'The member that was partitioned appended the entries, and now has every committed entry.',
         holds: ({ run, shown }) => {
           const last = arg(run, shown, 'append', 'firstIndex') + arg(run, shown, 'append', 'count') - 1;
           const leader = leaderAt(run, shown);
@@ -181,7 +179,7 @@ export const replication: Lesson = {
       },
     },
   ],
-  end: 'Acknowledged means: on the disks of a majority. Whoever is missing is brought up to date from the leader’s log.',
+  end: 'An acknowledged write is on the disks of a majority. A lagging member catches up from the leader’s log.',
 };
 
 // --- fsync loss
@@ -212,8 +210,8 @@ function slow(run: RunModel): number {
 
 export const fsyncLoss: Lesson = {
   id: 'fsync',
-  title: 'What a power failure takes',
-  summary: 'Why an answer must wait for the disk, shown on a program that does not wait.',
+  title: 'What a power failure destroys',
+  summary: 'Why a member must wait for fsync before it responds, shown with a bug that skips the wait.',
   runs: [
     {
       name: 'with the bug',
@@ -230,17 +228,17 @@ export const fsyncLoss: Lesson = {
       when: injected('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
       text: ({ run }) =>
-        t`The program has an injected bug (respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
+        t`The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
       question: {
         prompt: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
-        choices: ['After 0.1 s', 'At once, as if its disk were fast', 'Not at all'],
+        choices: ['After 0.1 s', 'Immediately, as if its disk were fast', 'Not at all'],
         right: 1,
       },
       reveal: slowAcknowledges,
       answer:
-        'At once. What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back. (The inspector shows what a crash now would lose.)',
+        'It acknowledges immediately. The entry is only in its page cache, where it can be read back as if it were on disk. (The inspector shows what a crash now would lose.)',
       assert: {
-        claim: 'No fsync of it had ended between the change of its disk and its first acknowledgement.',
+        claim: 'The member completed no fsync between the disk slowdown and its first acknowledgement.',
         holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
       },
     },
@@ -252,60 +250,64 @@ export const fsyncLoss: Lesson = {
       text: ({ run, at }) =>
         t`${laneNameAt(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        prompt: 'What does it find when it starts again?',
-        choices: ['All it had acknowledged', 'Only what an fsync had covered', 'Nothing: its disk is empty'],
+        prompt: 'What does it find when it restarts?',
+        choices: [
+          'Everything that it had acknowledged',
+          'Only what an fsync had covered',
+          'Nothing: its disk is empty',
+        ],
         right: 1,
       },
       reveal: restarted,
       answer: ({ run, at, shown }) =>
-        t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had said ${acknowledged(run, laneOf(run, at), at)}: everything between is forgotten, by a member that the leader relied on.`,
+        t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had acknowledged ${acknowledged(run, laneOf(run, at), at)}, so it has lost entries that the leader relies on.`,
       assert: {
-        claim: 'It came back with less than it had acknowledged.',
+        claim: 'It restarted with fewer entries than it had acknowledged.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'recovered', 'entries') < acknowledged(run, laneOf(run, at), at),
       },
     },
     {
-      title: 'The leader speaks to it',
-      waits: 'the next event of the member that forgot',
+      title: 'The leader contacts it',
+      waits: 'the restarted member’s next event',
       when: event('role', (run, at) => laneOf(run, at) === slow(run)),
       camera: { beforeMs: 10, afterMs: 6 },
-      text: 'The leader remembers what that member had acknowledged, and goes on from there.',
+      text: 'The leader remembers the last index that this member acknowledged, and continues from there.',
       question: {
-        prompt: 'What does the member do with a heartbeat that says: all up to there is committed?',
+        prompt: 'What does the member do when a heartbeat carries that index as the commit index?',
         choices: [
-          'It takes it: it will get the entries later',
-          'It stops: it is told that entries are committed that its log never had',
-          'It asks for a snapshot',
+          'It accepts it, and gets the entries later',
+          'It panics: the commit index is beyond the end of its log',
+          'It requests a snapshot',
         ],
         right: 1,
       },
       reveal: event('failed'),
       answer:
-        'It stops itself, rightly: this can’t be if every member keeps what it acknowledged. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
+        'It panics, correctly: this is impossible if every member keeps what it acknowledged. If a majority had lost the entries, an acknowledged write would be gone and no member would notice.',
       assert: {
-        claim: 'It is the member that forgot, and a check of the run says that it did.',
+        claim: 'The member that lost entries panicked, and the run failed.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
       },
     },
     {
-      title: 'The same, waiting for the disk',
+      title: 'Waiting for the disk',
       run: 1,
       waits: 'the power to fail in the run without the bug',
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        t`The same scenario, without the bug: answers leave only with the end of the fsync. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`This is the same scenario without the bug: a member responds only after its fsync completes. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        prompt: 'And now, when it starts again?',
+        prompt: 'What does it find when it restarts this time?',
         choices: ['It lacks some of them', 'It has all of them', 'It can’t start'],
         right: 1,
       },
       reveal: restarted,
       answer: ({ run, at, shown }) =>
-        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had acknowledged, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
+        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, at least as many as it acknowledged, and gets the rest from the leader. The power failure destroyed only unacknowledged entries. (It was down for ${between(run, at, shown)}.)`,
       assert: {
-        claim: 'It has all it had acknowledged, and every guarantee held.',
+        claim: 'It has every entry that it acknowledged, and the run passed every check.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'recovered', 'entries') >= acknowledged(run, laneOf(run, at), at) &&
           run.info.verdict.passed &&
@@ -313,7 +315,7 @@ export const fsyncLoss: Lesson = {
       },
     },
   ],
-  end: 'Written is not durable. An acknowledgement is a guarantee about the disk, and must come after it.',
+  end: 'A write is not durable until it is synced. An acknowledgement guarantees durability, so it must come after the fsync.',
 };
 
 // --- figure8
@@ -324,14 +326,15 @@ const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'ter
 /** Finds the third election, whose winner still holds an uncommitted entry from an earlier term. */
 const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
 
-function brokenLine(run: RunModel): string {
+function violationMessage(run: RunModel): string {
   return translatedMessage(run.info.verdict.violations.find(({ id }) => id === 'raft/leader-completeness'));
 }
 
 export const figure8: Lesson = {
   id: 'figure-8',
   title: 'Figure 8',
-  summary: 'Why a leader counts only entries of its own term: the famous counterexample of the Raft paper.',
+  summary:
+    'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
   runs: [
     {
       name: 'with the bug',
@@ -344,23 +347,23 @@ export const figure8: Lesson = {
   steps: [
     {
       title: 'An entry on two of five',
-      waits: 'the leader’s appends to be held up',
+      waits: 'the leader’s appends to be blocked',
       when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one follower only; what it appends stands on two of five.`,
+        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members.`,
       question: {
         prompt: 'Are those entries committed?',
-        choices: ['Yes', 'No: that takes three', 'As soon as they are on a disk'],
+        choices: ['Yes', 'No: that takes three members', 'As soon as they are on a disk'],
         right: 1,
       },
       reveal: injected('partition'),
       answer:
-        'No, and no client is told anything. Now the two are cut off from the other three, who will soon miss their leader.',
+        'No, and no client gets an acknowledgement. Now those two are partitioned from the other three, which will soon time out.',
       assert: {
-        claim: 'The leader’s log grew, and what it has appended since is not committed.',
+        claim: 'The leader’s log grew, and the new entries are not committed.',
         holds: ({ run, at, shown }) => {
-          const leader = stateLeader(run, at);
+          const leader = firstLeaderAt(run, at);
           const appends = event('append', (r, e) => laneOf(r, e) === leader);
           return count(run, appends, at, shown) > 0;
         },
@@ -368,25 +371,25 @@ export const figure8: Lesson = {
     },
     {
       title: 'Another leader',
-      waits: 'the three to elect somebody',
+      waits: 'the three to elect a leader',
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had those last entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at an index where the old leader has an entry of term 2.`,
       question: {
-        prompt: 'Was that right?',
+        prompt: 'Is that safe?',
         choices: [
-          'Yes: nothing that was committed is lost',
-          'No: it should have asked the two for theirs',
+          'Yes: no committed entry is lost',
+          'No: it should have fetched the old entries first',
           'No: a term was skipped',
         ],
         right: 0,
       },
       reveal: injected('heal'),
       answer: ({ run, at }) =>
-        t`It was. But before its entry reaches anybody, ${laneNameAt(run, at)} is cut off, and the others are joined again.`,
+        t`It is safe. But before its entry is replicated, ${laneNameAt(run, at)} is partitioned and the other members are reconnected.`,
       assert: {
-        claim: 'Its entry stands on its own log only.',
+        claim: 'Its entry is only in its own log.',
         holds: ({ run, at, shown }) => {
           const others = event(
             'append',
@@ -397,72 +400,69 @@ export const figure8: Lesson = {
       },
     },
     {
-      title: 'The old entry is sent on',
+      title: 'The old entry is replicated',
       waits: 'one of the first two to lead again',
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon the first of them stands on four of five.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon the first of them is on four of five members.`,
       question: {
-        prompt: 'A majority has an entry of term 2. May the leader of a later term take it for committed?',
+        prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
         choices: [
           'Yes: a majority has it',
-          'No: it may still be overwritten by the leader between',
-          'Yes, if nobody objects',
+          'No: the leader of the intervening term could still overwrite it',
+          'Yes, if no member rejects it',
         ],
         right: 1,
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, shown }) =>
-        t`This program has an injected bug (commit-earlier-term): it counts any entry. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
+        t`This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
       assert: {
-        claim: 'What it commits first is not of its own term: none of its own is on three members yet.',
+        claim:
+          'The first entry that it commits is from an earlier term: no entry of its own term is on three members yet.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'commit', 'index') <= lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
           ownTerm(run, at) > 2,
       },
     },
     {
-      title: 'The leader between is back',
+      title: 'The second leader returns',
       waits: 'it to be elected once more',
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`The first two are cut off once more, and ${laneNameAt(run, at)} is back. Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
+        t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
       question: {
-        prompt: 'What becomes of the entry that was committed?',
+        prompt: 'What happens to the committed entry?',
         choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
         right: 1,
       },
       reveal: event('violation'),
-      answer: ({ run }) => t`It is lost. The checker: ${brokenLine(run)}.`,
+      answer: ({ run }) => t`It is lost. The checker reports: ${violationMessage(run)}.`,
       assert: {
-        claim: 'The check “leader completeness” found it.',
-        holds: ({ run }) => brokenLine(run) !== '',
+        claim: 'The raft/leader-completeness check detected the loss.',
+        holds: ({ run }) => violationMessage(run) !== '',
       },
     },
     {
-      title: 'The rule that helps',
+      title: 'The correct commit rule',
       run: 1,
       waits: 'the same leader, in the run without the bug',
       when: leadsAgain,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`The same scenario with the right rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
+        t`This is the same scenario with the correct rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and replicates the entries of term 2.`,
       question: {
-        prompt: 'When does it take them for committed?',
-        choices: [
-          'Never',
-          'With the first entry of its own term that three members have',
-          'After a second round',
-        ],
+        prompt: 'When does it consider them committed?',
+        choices: ['Never', 'Once three members have an entry of its own term', 'After a second round'],
         right: 1,
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, at, shown }) =>
-        t`An entry of term ${ownTerm(run, at)} on three members makes it final: whoever lacks it can’t be elected any more. With it everything before is committed, at ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
+        t`An entry of term ${ownTerm(run, at)} on three members is final, because a member that lacks it can no longer be elected. Committing it also commits every earlier entry, up to index ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
       assert: {
-        claim: 'What it commits first is of its own term, and every guarantee held.',
+        claim: 'The first entry that it commits is from its own term, and the run passed every check.',
         holds: ({ run, at, shown }) =>
           arg(run, shown, 'commit', 'index') > lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
           ownTerm(run, at) > 2 &&
@@ -470,10 +470,10 @@ export const figure8: Lesson = {
       },
     },
   ],
-  end: 'A majority of copies is not a commit. Only an entry of the leader’s own term, on a majority, is.',
+  end: 'An entry is not committed just because a majority has it. The majority must also have an entry from the leader’s own term.',
 };
 
-function stateLeader(run: RunModel, at: number): number {
+function firstLeaderAt(run: RunModel, at: number): number {
   const found = run.members.find(({ id }) => stateOf(run, id, at).role?.role === 3);
   return found?.id ?? 0;
 }

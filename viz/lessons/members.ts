@@ -23,7 +23,7 @@ import {
 
 // --- snapshot install
 
-function away(run: RunModel): number {
+function isolated(run: RunModel): number {
   const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as {
     readonly from: readonly number[];
   };
@@ -37,41 +37,41 @@ const [snapshotCount, kept] = [20, 5];
 const savedAt = (run: RunModel, at: number): number => arg(run, at, 'snapshotSaved', 'index');
 
 /** Returns the index up to which the leader has compacted its log at an event. */
-function goneUpTo(run: RunModel, at: number): number {
+function compactedUpTo(run: RunModel, at: number): number {
   return savedAt(run, lastBefore(run, 'snapshotSaved', leaderAt(run, at), at + 1)) - kept;
 }
 
 /** Returns the last log index of the partitioned member. */
 function logEnd(run: RunModel, at: number): number {
-  const append = lastBefore(run, 'append', away(run), at);
+  const append = lastBefore(run, 'append', isolated(run), at);
   return arg(run, append, 'append', 'firstIndex') + arg(run, append, 'append', 'count') - 1;
 }
 
 export const snapshotInstall: Lesson = {
   id: 'snapshot',
   title: 'A snapshot',
-  summary: 'What a leader does for a member that needs entries which no longer exist.',
+  summary: 'What a leader does when a member needs entries that have been compacted.',
   runs: [{ name: 'snapshot', scenario: 'lesson-snapshot', seed: '1' }],
   steps: [
     {
-      title: 'One is cut off',
+      title: 'A follower is partitioned',
       waits: 'the leader to save a snapshot',
       when: thereafter(injected('partition'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${nameOf(run, away(run))} is cut off. ${laneNameAt(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
+        t`${nameOf(run, isolated(run))} is partitioned. ${laneNameAt(run, at)} has just saved a snapshot of its whole state as of entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
         prompt: 'What is a snapshot for?',
         choices: [
-          'As a backup, for people',
-          'So that the log can be thrown away up to there (but for a few entries)',
+          'As a backup for operators',
+          'So that most of the log before it can be discarded',
           'To make reads faster',
         ],
         right: 1,
       },
       reveal: leaderSaves,
       answer: ({ run, shown }) =>
-        t`A log that only grows fills every disk. Here a snapshot is taken when more than ${snapshotCount} entries have come since the last, and its last ${kept} stay in the log (etcd: 100,000 and 5,000). The next one is at ${savedAt(run, shown)}: the entries up to ${goneUpTo(run, shown)} are gone then.`,
+        t`A log that only grows eventually fills the disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in its log (etcd’s defaults are 100,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded.`,
       assert: {
         claim: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
@@ -83,22 +83,23 @@ export const snapshotInstall: Lesson = {
       when: injected('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
       text: ({ run, at }) =>
-        t`${nameOf(run, away(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${goneUpTo(run, at) + 1}.`,
+        t`${nameOf(run, isolated(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${compactedUpTo(run, at) + 1}.`,
       question: {
-        prompt: 'The follower refuses the next append and says where its log ends. What can the leader send?',
+        prompt:
+          'The follower rejects the next append and reports where its log ends. What can the leader send?',
         choices: [
           'The entries from there on',
-          'Its whole state: it has those entries no more',
+          'Its whole state, because it no longer has those entries',
           'Nothing: the member must be replaced',
         ],
         right: 1,
       },
       reveal: sent('MsgSnap'),
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
+        t`${laneNameAt(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. Clients continue to write meanwhile.`,
       assert: {
-        claim: 'The follower was further behind than what the leader keeps.',
-        holds: ({ run, at }) => logEnd(run, at) < goneUpTo(run, at),
+        claim: 'The follower needed entries that the leader had already discarded.',
+        holds: ({ run, at }) => logEnd(run, at) < compactedUpTo(run, at),
       },
     },
     {
@@ -107,42 +108,42 @@ export const snapshotInstall: Lesson = {
       when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
       camera: { beforeMs: 40, afterMs: 15 },
       text: ({ run, at }) =>
-        t`The snapshot has arrived at ${laneNameAt(run, at)}, which has a database and a log of its own.`,
+        t`The snapshot has arrived at ${laneNameAt(run, at)}, which has its own database and log.`,
       question: {
-        prompt: 'What becomes of them?',
+        prompt: 'What happens to them?',
         choices: [
           'The missing keys are added',
-          'The database is replaced, the log restarts after the snapshot',
+          'The database is replaced, and the log restarts after the snapshot',
           'They are kept alongside it',
         ],
         right: 1,
       },
       reveal: event('snapshotInstalled'),
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
+        t`${laneNameAt(run, shown)} jumps from entry ${logEnd(run, at)} to entry ${arg(run, shown, 'snapshotInstalled', 'index')} in one step, with every key as of that entry. It syncs the snapshot file first and then records it in the WAL, so a restart can recover from a crash between the two.`,
       assert: {
-        claim: 'It jumped over entries that it never had.',
+        claim: 'It skipped entries that it never received.',
         holds: ({ run, at, shown }) =>
-          laneOf(run, shown) === away(run) &&
+          laneOf(run, shown) === isolated(run) &&
           arg(run, shown, 'snapshotInstalled', 'index') > logEnd(run, at) + 1,
       },
     },
     {
-      title: 'What came since',
-      waits: 'the member to go on',
-      when: event('append', (run, at) => laneOf(run, at) === away(run)),
+      title: 'Later entries',
+      waits: 'the member to continue',
+      when: event('append', (run, at) => laneOf(run, at) === isolated(run)),
       camera: { beforeMs: 60, afterMs: 40 },
-      text: 'Meanwhile the leader has gone on writing.',
+      text: 'Meanwhile the leader has appended more entries.',
       question: {
-        prompt: 'How does the member get what came after the snapshot?',
+        prompt: 'How does the member get the entries after the snapshot?',
         choices: ['By another snapshot', 'As appends, from the leader’s log', 'By asking the other follower'],
         right: 1,
       },
-      reveal: event('apply', (run, at) => laneOf(run, at) === away(run)),
+      reveal: event('apply', (run, at) => laneOf(run, at) === isolated(run)),
       answer: ({ run, shown }) =>
-        t`As appends: those entries are still there. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
+        t`It gets them as appends, because the leader still has them. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
       assert: {
-        claim: 'What it appends comes right after the snapshot.',
+        claim: 'Its first appended entry directly follows the snapshot.',
         holds: ({ run, at }) => {
           const installed = event('snapshotInstalled')(run, -1);
           return (
@@ -152,7 +153,7 @@ export const snapshotInstall: Lesson = {
       },
     },
   ],
-  end: 'A snapshot is a log that was cut short: the state instead of the way to it.',
+  end: 'A snapshot replaces a prefix of the log with the state that those entries produced.',
 };
 
 // --- membership change
@@ -168,7 +169,7 @@ export const membershipChange: Lesson = {
   id: 'membership',
   title: 'A membership change',
   summary:
-    'How a cluster grows and loses a member, its leader even, without a moment in which two majorities could differ.',
+    'How a cluster adds and removes members, even its leader, without ever having two disjoint majorities.',
   runs: [{ name: 'membership', scenario: 'lesson-membership', seed: '1' }],
   steps: [
     {
@@ -177,17 +178,17 @@ export const membershipChange: Lesson = {
       when: requested('addLearner'),
       camera: { beforeMs: 120, afterMs: 40 },
       text: ({ run }) =>
-        t`Three members; n${memberOf(run, 'addLearner')} is to join. It is added as a learner: it gets the log, but has no vote.`,
+        t`The cluster has three members, and n${memberOf(run, 'addLearner')} is about to join. It is added as a learner: it receives the log, but has no vote.`,
       question: {
-        prompt: 'Its log is empty. How many must have an entry now for a majority?',
+        prompt: 'Its log is empty. How many members now make a majority?',
         choices: ['Two, as before', 'Three of four', 'All'],
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
       answer: ({ run, shown }) =>
-        t`Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${laneNameAt(run, shown)} starts, gets everything, and costs nobody anything.`,
+        t`Two: learners don’t count. A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits. ${laneNameAt(run, shown)} starts and catches up without affecting clients.`,
       assert: {
-        claim: 'The others went on committing while it caught up.',
+        claim: 'The other members kept committing while it caught up.',
         holds: ({ run, at, shown }) => {
           const leader = leaderAt(run, at);
           return stateOf(run, leader, shown).commit > stateOf(run, leader, at).commit;
@@ -199,12 +200,12 @@ export const membershipChange: Lesson = {
       waits: 'its promotion',
       when: requested('promoteMember'),
       camera: { beforeMs: 200, afterMs: 60 },
-      text: ({ run }) => t`Now n${memberOf(run, 'promoteMember')} is to be promoted.`,
+      text: ({ run }) => t`Now an operator requests the promotion of n${memberOf(run, 'promoteMember')}.`,
       question: {
-        prompt: 'When does the leader agree?',
+        prompt: 'When does the leader accept the request?',
         choices: [
           'Always',
-          'When the learner has nearly everything that the leader has',
+          'When the learner has nearly caught up with the leader',
           'When all members agree',
         ],
         right: 1,
@@ -214,9 +215,9 @@ export const membershipChange: Lesson = {
         onItsLane(event('commit')),
       ),
       answer:
-        'When it has caught up. The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three. One member at a time: then every majority of before shares a member with every majority of after.',
+        'The leader accepts once the learner has caught up. The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three. Changing one member at a time ensures that every old majority overlaps every new majority.',
       assert: {
-        claim: 'It knew nearly as much as the leader when it was promoted.',
+        claim: 'The learner had nearly caught up with the leader when it was promoted.',
         holds: ({ run, at, shown }) =>
           stateOf(run, leaderAt(run, at), at).commit - stateOf(run, laneOf(run, shown), at).commit < 10,
       },
@@ -227,22 +228,21 @@ export const membershipChange: Lesson = {
       when: requested('removeMember'),
       camera: { beforeMs: 150, afterMs: 120 },
       text: ({ run, at }) =>
-        t`Somebody asks to remove n${memberOf(run, 'removeMember')}, and that is the leader itself, of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
+        t`An operator requests the removal of n${memberOf(run, 'removeMember')}, which is the leader of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
       question: {
         prompt: 'What happens?',
         choices: [
-          'It is refused: a leader can’t be removed',
-          'The leader commits its own removal, and ends; the others elect another',
-          'The cluster stops for good',
+          'The request is rejected: a leader can’t be removed',
+          'The leader commits its own removal and exits, and the others elect a successor',
+          'The cluster stops permanently',
         ],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${laneNameAt(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
+        t`The leader replicates the entry that removes it, and leaves the cluster once that entry is committed. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members, although it was not in the original cluster.`,
       assert: {
-        claim:
-          'The one that was removed led until then, and another one leads afterwards; there was one election.',
+        claim: 'The removed member was the leader, and a single election replaced it.',
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === memberOf(run, 'removeMember') &&
           laneOf(run, shown) !== memberOf(run, 'removeMember') &&
@@ -251,5 +251,5 @@ export const membershipChange: Lesson = {
       },
     },
   ],
-  end: 'A membership change is an entry of the log. One at a time, and learners first.',
+  end: 'A membership change is a log entry. Change one member at a time, and add new members as learners first.',
 };

@@ -155,7 +155,8 @@ export class LessonPlayer {
       this.reveal();
       return;
     }
-    const atNs = timeOf(scene, scene.at) + (this.lesson.steps[step]?.stopsBefore === true ? -hairNs : hairNs);
+    const atNs =
+      timeOf(scene, scene.at) + (this.lesson.steps[step]?.stopsBefore === true ? -marginNs : marginNs);
     const { startNs } = this.frameEvent(scene, scene.at);
     // Clear the live region, or a screen reader would announce the selected operation's result.
     parts.announce('');
@@ -178,7 +179,7 @@ export class LessonPlayer {
     const scene = this.scenes[this.place.step];
     if (scene === undefined) return;
     this.frameEvent(scene, scene.shown);
-    void this.curtain?.moveTo(timeOf(scene, scene.shown) + hairNs);
+    void this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs);
   }
 
   /** Sets the time window, selects the event and scrolls its lane into view. */
@@ -194,19 +195,19 @@ export class LessonPlayer {
       selected === scene.at ? beforeNs : Math.min(beforeNs, Math.max(leadNsMin, (endNs - atNs) * 0.6));
     const startNs = Math.max(0, atNs - lead);
     parts.session.show({ startNs, endNs });
-    const looking = this.sessions[this.sessions.length > 1 ? (step.run ?? 0) : 0];
-    for (const session of this.sessions) session.select(session === looking ? selected : -1);
+    const focused = this.sessions[this.sessions.length > 1 ? (step.run ?? 0) : 0];
+    for (const session of this.sessions) session.select(session === focused ? selected : -1);
     const { trace, info } = scene.run;
     const noted = noteLane(trace, info.lanes, selected);
     const lane = noted < 0 ? (trace.lanes[selected] as number) : noted;
     const row = parts.timeline.rows.list.find((candidate) => candidate.lane.id === lane);
-    if (row !== undefined && looking === parts.session) bringIntoView(parts, row.y, row.height);
+    if (row !== undefined && focused === parts.session) bringIntoView(parts, row.y, row.height);
     return { startNs };
   }
 }
 
 /** Offsets the curtain from an event, so that the event is clearly on one side of it. */
-const hairNs = 300_000;
+const marginNs = 300_000;
 const leadNsMin = 15_000_000;
 
 function timeOf({ run }: Scene, event: number): number {
@@ -231,7 +232,7 @@ export interface RunParts {
   /** Writes a message to the ARIA live region. */
   readonly announce: (message: string) => void;
   /** Configures the stage, and shows it instead of the lanes if `isShown`. */
-  readonly setStage: (cast: StageSetup, isShown: boolean) => void;
+  readonly setStage: (setup: StageSetup, isShown: boolean) => void;
   /** Shows a second run below the first, and returns its session. */
   readonly compareWith: (model: RunModel, name: string) => Session;
 }
@@ -271,14 +272,14 @@ class LessonPanel {
     const { key } = event;
     const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
     const number = key.length === 1 ? 'abcd1234'.indexOf(key.toLowerCase()) % 4 : -1;
-    let meant = all('.choice')[number];
+    let target = all('.choice')[number];
     if (key === 'ArrowRight' || key === 'PageDown')
-      meant = all('.lesson-show, .lesson-turn > :last-child')[0];
-    if (key === 'ArrowLeft' || key === 'PageUp') meant = all('.lesson-turn > :first-child')[0];
-    if (meant === undefined || event.ctrlKey || event.metaKey || event.altKey) return;
+      target = all('.lesson-show, .lesson-turn > :last-child')[0];
+    if (key === 'ArrowLeft' || key === 'PageUp') target = all('.lesson-turn > :first-child')[0];
+    if (target === undefined || event.ctrlKey || event.metaKey || event.altKey) return;
     event.preventDefault();
     event.stopPropagation();
-    meant.click();
+    target.click();
   }
 
   render(place: LessonPosition, scene: Scene | undefined): void {
@@ -554,17 +555,17 @@ const sweepMs = 700;
 
 /** Covers all lanes after a given time. It moves smoothly unless the user prefers reduced motion. */
 class Curtain {
-  private readonly cloths: readonly HTMLElement[];
+  private readonly covers: readonly HTMLElement[];
   private readonly session: Session;
   private atNs = Infinity;
   private frame = 0;
 
   constructor(session: Session, stages: readonly Element[]) {
     this.session = session;
-    this.cloths = stages.map((stage) => {
-      const cloth = h('div', { class: 'curtain', 'aria-hidden': 'true' });
-      stage.append(cloth);
-      return cloth;
+    this.covers = stages.map((stage) => {
+      const cover = h('div', { class: 'curtain', 'aria-hidden': 'true' });
+      stage.append(cover);
+      return cover;
     });
     session.onChange((change) => {
       if (change === 'window' || change === 'size') this.place();
@@ -577,8 +578,8 @@ class Curtain {
    */
   moveTo(atNs: number, fromNs = this.atNs): Promise<boolean> {
     cancelAnimationFrame(this.frame);
-    const calm = matchMedia('(prefers-reduced-motion: reduce)').matches;
-    if (calm || !Number.isFinite(fromNs) || fromNs >= atNs) {
+    const prefersReducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
+    if (prefersReducedMotion || !Number.isFinite(fromNs) || fromNs >= atNs) {
       this.put(atNs);
       return Promise.resolve(true);
     }
@@ -609,9 +610,9 @@ class Curtain {
   private place(): void {
     const { startNs, endNs } = this.session.window;
     const share = (this.atNs - startNs) / (endNs - startNs);
-    for (const cloth of this.cloths) {
-      cloth.hidden = !(share < 1);
-      cloth.style.left = `${Math.max(0, share) * 100}%`;
+    for (const cover of this.covers) {
+      cover.hidden = !(share < 1);
+      cover.style.left = `${Math.max(0, share) * 100}%`;
     }
   }
 }

@@ -30,41 +30,41 @@ function eventsUpTo(run: RunModel, last: number): number {
 
 export const watchResume: Lesson = {
   id: 'watch',
-  title: 'A watch goes on elsewhere',
-  summary: 'How a client hears of every change once and in order, though the member it listened to is gone.',
+  title: 'A watch resumes on another member',
+  summary: 'How a client receives every change exactly once and in order, even if its member crashes.',
   runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '1' }],
   steps: [
     {
       title: 'A watch begins',
-      waits: 'c2 to hear of changes',
+      waits: 'c2 to receive changes',
       when: thereafter(receives(1), receives(1)),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        t`c1 writes, c2 watches. What c2 has just heard is revision ${revision(run, at)}: every write raises it by one, the same on all members.`,
+        t`c1 writes, and c2 watches. c2 has just received revision ${revision(run, at)}: every write increments the revision, identically on all members.`,
       question: {
-        prompt: 'What must c2 remember, to be able to go on at another member?',
+        prompt: 'What must c2 remember to resume on another member?',
         choices: [
-          'All it has heard',
-          'The last revision it has heard',
+          'Every event that it received',
+          'The last revision that it received',
           'The member’s name and a position there',
         ],
         right: 1,
       },
       reveal: receives(1),
       answer: ({ run, shown }) =>
-        t`One number. Now it is ${revision(run, shown)}; a watch that begins at ${revision(run, shown) + 1} has nothing twice and misses nothing.`,
+        t`A single number is enough. It is now ${revision(run, shown)}, so a watch that starts at ${revision(run, shown) + 1} has no duplicates and no gaps.`,
       assert: {
-        claim: 'The next answer continued with the next revision.',
+        claim: 'The next response continued with the next revision.',
         holds: ({ run, at, shown }) => revision(run, shown) === revision(run, at) + 1,
       },
     },
     {
-      title: 'Its member’s process ends',
-      waits: 'the member that it listens to to crash',
+      title: 'Its member’s process exits',
+      waits: 'the member that serves the watch to crash',
       when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        t`c2 has its stream with ${laneNameAt(run, at)}. Now the process of ${laneNameAt(run, at)} is killed. Its machine goes on running.`,
+        t`The watch stream of c2 is served by ${laneNameAt(run, at)}. Now the process of ${laneNameAt(run, at)} is killed. Its machine keeps running.`,
       question: {
         prompt: 'What does c2 notice?',
         choices: ['Nothing, for a long time', 'Its connection closes', 'A wrong event'],
@@ -72,60 +72,59 @@ export const watchResume: Lesson = {
       },
       reveal: begins,
       answer: ({ run, at, shown }) =>
-        t`The machine closes the connections of a process that is gone. Only ${between(run, at, shown)} after the crash c2 has a new stream with another member, from the revision after the last one.`,
+        t`The operating system closes the connections of a process that has exited. Only ${between(run, at, shown)} after the crash, c2 has a new stream to another member, starting after its last revision.`,
       assert: {
         claim: 'c2 had a new stream in less than 0.3 s.',
         holds: ({ run, at, shown }) => nsOf(run, shown) - nsOf(run, at) < 3e8,
       },
     },
     {
-      title: 'A machine loses its power',
+      title: 'A machine loses power',
       waits: 'the next member to crash',
       when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        t`Now c2 listens to ${laneNameAt(run, at)}. That whole machine dies, and says nothing to anybody. The other two elect a new leader, and c1 writes on.`,
+        t`Now c2 is connected to ${laneNameAt(run, at)}. That whole machine dies without closing its connections. The other two elect a new leader, and c1 keeps writing.`,
       question: {
         prompt: 'What does c2 notice first?',
-        choices: ['Silence', 'An event that says so', 'A wrong event'],
+        choices: ['Silence', 'An event that reports the crash', 'A wrong event'],
         right: 0,
       },
       reveal: begins,
       answer: ({ run, at, shown }) =>
-        t`Nothing comes any more, until its library gives the connection up after 2 s. ${between(run, at, shown)} after the crash it has a new stream with another member.`,
+        t`Nothing arrives until the client library times out the connection after 2 s. ${between(run, at, shown)} after the crash, c2 has a new stream to another member.`,
       assert: {
-        claim: 'Between the crash and the new stream c2 heard nothing, for 2 s and more.',
+        claim: 'c2 received nothing for at least 2 s between the crash and the new stream.',
         holds: ({ run, at, shown }) =>
           count(run, receives(1), at, shown) === 0 && nsOf(run, shown) - nsOf(run, at) >= 2e9,
       },
     },
     {
       title: 'What it missed',
-      waits: 'the cluster to write on',
+      waits: 'the cluster to keep writing',
       when: event('apply'),
       camera: { beforeMs: 2300, afterMs: 60 },
-      text: 'Meanwhile c1 has written more. A member knows nothing of the watches that another one had.',
+      text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {
         prompt: 'What does c2 get?',
         choices: [
-          'What happens from now on',
-          'Every change since the revision that it asks for, then what happens from now on',
-          'The present value of every key',
+          'Only changes from now on',
+          'Every change since the revision that it requests, then new changes',
+          'The current value of every key',
         ],
         right: 1,
       },
       reveal: receives(2),
       answer: ({ run, shown }) =>
-        t`${arg(run, shown, 'watched', 'count')} changes at once, up to revision ${revision(run, shown)}. Every member has every revision until it is compacted, so it does not matter where one asks. Had somebody compacted them away, c2 would be told so, instead of missing them silently.`,
+        t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps every revision until it is compacted, so any member can serve the watch. If those revisions had been compacted, c2 would get an error instead of silently missing them.`,
       assert: {
-        claim:
-          'All changes that c2 ever heard of, counted, are as many as there were revisions: none missing, none twice.',
+        claim: 'c2 received exactly as many changes as there were revisions, with no gaps and no duplicates.',
         holds: ({ run, shown }) =>
           eventsUpTo(run, shown) === revision(run, shown) - 1 && nsOf(run, shown) > 0,
       },
     },
   ],
-  end: 'A position in a history that all members share is worth more than a connection to one of them.',
+  end: 'A revision is a position in a history that all members share, so a watch does not depend on one connection.',
 };
 
 // --- v2 watch
@@ -202,7 +201,7 @@ function receivedUpTo(run: RunModel, last: number): number {
 
 export const v2Watch: Lesson = {
   id: 'v2-watch',
-  title: 'A watch that was away: v2 and v3',
+  title: 'A watcher falls behind: v2 and v3',
   summary: 'Why etcd’s old API could not guarantee what the new one does.',
   runs: [
     { name: 'with v2', scenario: 'recorded-v2-watches', seed: '5' },
@@ -211,21 +210,21 @@ export const v2Watch: Lesson = {
   steps: [
     {
       title: 'A program is busy',
-      waits: 'a program to be away for long',
+      waits: 'a program to be busy for a long time',
       when: lastBeforeAbsence,
       camera: { beforeMs: 150, afterMs: 150 },
       text: ({ run, at }) =>
-        t`${slow} runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after. It has just heard of change ${noteAt(run, at).event.index}, and that keeps it busy for eleven seconds. The others go on writing.`,
+        t`${slow} runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change. It has just received change ${noteAt(run, at).event.index}, and takes eleven seconds to process it. The other clients keep writing.`,
       question: {
-        prompt: 'How much of the past does a member keep for those who watch by v2?',
-        choices: ['All of it', 'The last 1,000 changes, of all keys together', 'Nothing'],
+        prompt: 'How much history does a member keep for v2 watchers?',
+        choices: ['All of it', 'The last 1,000 changes, across all keys', 'Nothing'],
         right: 1,
       },
       reveal: overwritten,
       answer: ({ run, at, shown }) =>
-        t`A ring of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which listens all the time, hears of change ${noteAt(run, shown).event.index}. It has taken the place of the one that ${slow} needs next, however much disk there is.`,
+        t`It keeps a ring buffer of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which watches continuously, receives change ${noteAt(run, shown).event.index}. That change has overwritten the one that ${slow} needs next, regardless of free disk space.`,
       assert: {
-        claim: 'More than 1,000 changes lie between the two.',
+        claim: 'The two events are more than 1,000 changes apart.',
         holds: ({ run, at, shown }) => noteAt(run, shown).event.index - noteAt(run, at).event.index > kept,
       },
     },
@@ -235,17 +234,18 @@ export const v2Watch: Lesson = {
       // One event records both the request and its response, so stop just before it.
       when: (run, after) => requests(401)(run, after) - 1,
       camera: { beforeMs: 400, afterMs: 60 },
-      text: () => t`${slow} has done its work and asks for the change after the last one that it heard of.`,
+      text: () =>
+        t`${slow} has finished its work and requests the change after the last one that it received.`,
       question: {
         prompt: 'What does it get?',
-        choices: ['All it missed, in order', 'The last 1,000 changes', 'An error'],
+        choices: ['All missed changes, in order', 'The last 1,000 changes', 'An error'],
         right: 2,
       },
       reveal: requests(401),
       answer: ({ run, shown }) =>
-        t`Error 401: “the event in requested index is outdated and cleared”. It asked for ${noteAt(run, shown).waitIndex}, and the member is at ${noteAt(run, shown).etcdIndex.toLocaleString('en-US')}. It is told, at least.`,
+        t`Error 401: “the event in requested index is outdated and cleared”. It requested index ${noteAt(run, shown).waitIndex}, and the member is at ${noteAt(run, shown).etcdIndex.toLocaleString('en-US')}. At least the loss is reported.`,
       assert: {
-        claim: 'The member refused with error 401, and what was asked for is more than 1,000 changes old.',
+        claim: 'The member returned error 401, and the requested index is more than 1,000 changes old.',
         holds: ({ run, shown }) => {
           const { refused, waitIndex, etcdIndex } = noteAt(run, shown);
           return refused === 401 && etcdIndex - waitIndex >= kept;
@@ -257,42 +257,41 @@ export const v2Watch: Lesson = {
       waits: 'the program to start over',
       when: noted(slow, 'v2-watch-cleared'),
       camera: { beforeMs: 100, afterMs: 100 },
-      text: 'It does what etcd’s documentation tells it to: it reads what the key is now, and watches on from the index at which it was refused.',
+      text: 'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.',
       question: {
-        prompt: 'Of the changes that it missed, which will it hear of?',
-        choices: ['None: it sees only what is left of them', 'All, a little later', 'Every tenth'],
+        prompt: 'Which of the missed changes will it receive?',
+        choices: ['None: it sees only their end result', 'All, a little later', 'Every tenth'],
         right: 0,
       },
       reveal: requests(null),
       answer: ({ run, at, shown }) =>
-        t`Its next watch begins at ${noteAt(run, shown).waitIndex.toLocaleString('en-US')}. While it was away /d/x changed ${missed(run, noteAt(run, at))} times that ${prompt} has heard of. ${slow} will not hear of one.`,
+        t`Its next watch begins at ${noteAt(run, shown).waitIndex.toLocaleString('en-US')}. While it was busy, /d/x changed ${missed(run, noteAt(run, at))} times, as observed by ${prompt}. ${slow} will not receive any of those changes.`,
       assert: {
-        claim:
-          'The new watch begins after the index at which the old one was refused, and the key had changed in between.',
+        claim: 'The new watch starts after the index in the error, and the key changed in between.',
         holds: ({ run, at, shown }) =>
           noteAt(run, shown).waitIndex === noteAt(run, at).etcdIndex + 1 && missed(run, noteAt(run, at)) > 0,
       },
     },
     {
-      title: 'The same by v3',
+      title: 'The same with v3',
       run: 1,
       waits: 'the network to heal',
       when: injected('heal'),
       camera: { beforeMs: 300, afterMs: 150 },
-      text: 'Another run, another API. c1 makes 1,200 changes by v3, c2 watches them and was cut off early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
+      text: 'This run uses the v3 API. c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
       question: {
         prompt: 'What does c2 get?',
-        choices: ['An error', 'The present values', 'All it missed, in order'],
+        choices: ['An error', 'The current values', 'All missed changes, in order'],
         right: 2,
       },
       reveal: receivesBatch,
       answer: ({ run, shown }) =>
-        t`${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, from the revision after the last one that it heard of. A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.`,
+        t`It gets ${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, starting after the last revision that it received. A v3 watch reads from the store’s history instead of a bounded queue, and v3 keeps every revision until it is compacted.`,
       assert: {
-        claim: 'c2 has heard of 1,200 changes in all: every one, once.',
+        claim: 'c2 has received all 1,200 changes, each exactly once.',
         holds: ({ run, shown }) => receivedUpTo(run, shown) === changes,
       },
     },
   ],
-  end: 'A bounded buffer of events is lost by the slow. A history with numbers can be read by anybody until it is thrown away on purpose.',
+  end: 'A slow consumer loses events from a bounded buffer. Any client can read a numbered history until it is explicitly compacted.',
 };

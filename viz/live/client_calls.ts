@@ -1,7 +1,7 @@
 /** Manual client requests: opens the form, injects the request, and lists the results below the live bar. */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -139,16 +139,22 @@ function watchResult(
     if (events > 0) last = row;
   }
   if (count === 0) return { event: opened, result: t`no events received yet`, state: 'open' };
-  const { events = [] } = JSON.parse(trace.text(last, watchText)) as { readonly events?: readonly string[] };
-  const newest = (events.at(-1) ?? '').replace(
-    /@(\d+)$/,
-    (_, revision: string) => t`at revision ${revision}`,
-  );
+  const { events = [] } = JSON.parse(trace.text(last, watchText)) as {
+    readonly events?: readonly WatchedChange[];
+  };
+  const change = events.at(-1);
+  const newest = change === undefined ? '' : describeChange(change);
   return {
     event: last,
     result: t`${count} events, the last: ${newest}`,
     state: 'ok',
   };
+}
+
+/** Describes a watch event, such as "put a = 1 at revision 2". */
+function describeChange({ type, key, value, revision }: WatchedChange): string {
+  const request = value === undefined ? `${type} ${key}` : `${type} ${key} = ${value}`;
+  return `${request} ${t`at revision ${revision}`}`;
 }
 
 /** Returns the event of the last manual request, or -1. */

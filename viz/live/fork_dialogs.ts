@@ -1,4 +1,5 @@
 /** The dialogs for creating a fork and for listing a run's forks. Loaded on first use. */
+import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
@@ -79,11 +80,7 @@ export class ForksDialog {
         { style: `--depth: ${branches?.depthOf(branch) ?? 0}`, ...(shown ? { 'aria-current': 'true' } : {}) },
         h('span', { class: 'fork-name' }, branch.name),
         h('span', { class: 'quiet' }, left),
-        h(
-          'span',
-          { class: info.verdict.passed ? 'fork-passed' : 'fork-violated' },
-          info.verdict.passed ? t`\u2713 passed` : t`\u2717 violated`,
-        ),
+        verdictLabel(verdictNameOf(info.verdict)),
         h('code', {}, info.digest.slice(0, 8)),
         shown
           ? h('span', { class: 'quiet' }, t`shown`)
@@ -208,4 +205,9 @@ export class ForkDialog {
     this.element.showModal();
     field.select();
   }
+}
+
+function verdictLabel(name: VerdictName): HTMLElement {
+  const labels = { passed: t`\u2713 passed`, failed: t`\u2717 failed`, inconclusive: t`? inconclusive` };
+  return h('span', { class: `fork-${name}` }, labels[name]);
 }

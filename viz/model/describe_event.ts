@@ -14,7 +14,7 @@ import {
 import { spanAt } from './members.ts';
 import { describeMessageRow, typeOf } from './messages.ts';
 import { clientNote, describeNote } from './notes.ts';
-import { fieldsOf, type Operation } from './operations.ts';
+import { isSuccessfulGet, fieldsOf, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
 import { plainName, t, translated, translatedMessage } from './text.ts';
 
@@ -41,7 +41,7 @@ export function describeTraceEvent(model: RunModel, event: number): string {
     case Kind.pause:
       return t`${lane} is paused`;
     case Kind.resume:
-      return t`${lane} goes on`;
+      return t`${lane} resumes`;
     case Kind.stopped:
       return t`${lane} shuts down cleanly`;
     case Kind.failed:
@@ -173,9 +173,7 @@ export function describeOperationById(model: RunModel, id: number): string {
 /** Describes an operation's request and result, without any violation. */
 export function describeRequestAndResult(model: RunModel, operation: Operation): string {
   const took = formatShortDuration(operation.endNs - operation.startNs);
-  const outcome = operation.result.startsWith('=')
-    ? ` ${operation.result}`
-    : `: ${translated(operation.result)}`;
+  const outcome = isSuccessfulGet(operation) ? ` ${operation.result}` : `: ${translated(operation.result)}`;
   const result = operation.result === '' ? t`, no response` : t`${outcome}, after ${took}`;
   const order =
     operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';

@@ -351,7 +351,12 @@ const reasonLabels: Readonly<Record<string, string>> = {
 const isOwn = (type: number): boolean => type >= customMessageTypes.first;
 
 /** Returns a short arrow label, such as "append 12 +3", "vote? term 4" or "op 17". */
-export function messageChip(trace: TraceView, messages: MessageTable, row: number): string {
+export function messageChip(
+  trace: TraceView,
+  messages: MessageTable,
+  row: number,
+  { hasTerm = true } = {},
+): string {
   const send = messages.sendEvents[row] as number;
   const type = messages.types[row] as number;
   if (trace.kinds[send] !== Kind.send) return t`op ${trace.arg(send, requestOperation)}`;
@@ -367,11 +372,11 @@ export function messageChip(trace: TraceView, messages: MessageTable, row: numbe
     case 'MsgAppResp':
       return t`ack ${index}${reject}`;
     case 'MsgVote':
-      return t`vote? term ${term}`;
+      return hasTerm ? t`vote? term ${term}` : t`vote?`;
     case 'MsgVoteResp':
       return reject === '' ? t`vote yes` : t`vote no`;
     case 'MsgPreVote':
-      return t`pre-vote? term ${term}`;
+      return hasTerm ? t`pre-vote? term ${term}` : t`pre-vote?`;
     case 'MsgPreVoteResp':
       return reject === '' ? t`pre-vote yes` : t`pre-vote no`;
     default:

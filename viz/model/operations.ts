@@ -23,9 +23,18 @@ export interface Operation {
   readonly process: number;
   readonly kind: number;
   readonly key: string;
-  /** Such as "put x = 3". */
+  /**
+   * The request's kind, such as 'put', 'range', 'leaseGrant' or 'defragment'. It is 'other' for a request to a
+   * system other than etcd.
+   */
+  readonly method: string;
+  /** The fields of the request's JSON, such as `value`. */
+  readonly request: Fields;
+  /** The fields of the response's JSON. A string response or an error message is in `value`. */
+  readonly response: Fields;
+  /** For display only, such as "put x = 3". */
   readonly label: string;
-  /** Such as "= 3", "done" or "unknown: timed out". Empty until the operation returns. */
+  /** For display only, such as "= 3", "done" or "unknown: timed out". Empty until the operation returns. */
   readonly result: string;
   readonly invokeEvent: number;
   /** -1 if the operation never returned. */
@@ -179,14 +188,20 @@ export class OperationTable {
     const kind = trace.arg(invokeEvent, invokeKind);
     const status = columns.statuses[row] as number;
     const id = columns.ids[row] as number;
+    const request = fieldsOf(text);
+    const response = returnEvent < 0 ? {} : fieldsOf(trace.text(returnEvent, returnText));
+    const method = request['method'] ?? request['kind'];
     return {
       id,
       lane: columns.lanes[row] as number,
       process: trace.arg(invokeEvent, invokeProcess),
       kind,
       key: keyOf(text),
-      label: formatCall(kind, text),
-      result: returnEvent < 0 ? '' : formatResult(kind, status, trace.text(returnEvent, returnText)),
+      method: typeof method === 'string' ? method : (operationKindNames[kind] ?? 'other'),
+      request,
+      response,
+      label: formatCall(kind, request, text),
+      result: returnEvent < 0 ? '' : formatResult(kind, status, response),
       invokeEvent,
       returnEvent,
       startNs: columns.startNs[row] as number,
@@ -294,11 +309,22 @@ export function fieldsOf(text: string): Fields {
   }
 }
 
-function formatValue(value: unknown): string {
+/** Formats a field of a request or response. */
+export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return '(none)';
   if (typeof value === 'string') return value === '' ? '""' : value;
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
   return JSON.stringify(value);
+}
+
+/** Formats the key and value of a put, such as "x = 3". */
+export function formatAssignment({ key, request }: Operation): string {
+  return `${key} = ${formatValue(request['value'])}`;
+}
+
+/** Whether an operation is a get that succeeded. Its value is `response.value`. */
+export function isSuccessfulGet({ method, status }: Operation): boolean {
+  return method === 'get' && status === Status.ok;
 }
 
 const keyFirst = '{"key":"';
@@ -322,8 +348,8 @@ function keyOf(text: string): string {
 }
 
 /** Formats a request, such as "put x = 3", "get x", "delete x" or "swap x: 3 → 4". */
-function formatCall(kind: number, text: string): string {
-  const fields = fieldsOf(text) as {
+function formatCall(kind: number, request: Fields, text: string): string {
+  const fields = request as {
     key?: unknown;
     value?: unknown;
     expected?: unknown;
@@ -350,8 +376,8 @@ function formatCall(kind: number, text: string): string {
 }
 
 /** Formats a result, such as "= 3", "done", "swapped", "failed: ..." or "unknown: ...". */
-function formatResult(kind: number, status: number, text: string): string {
-  const fields = fieldsOf(text) as {
+function formatResult(kind: number, status: number, response: Fields): string {
+  const fields = response as {
     value?: unknown;
     error?: unknown;
     message?: unknown;

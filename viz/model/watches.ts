@@ -3,7 +3,7 @@
  * record the store's changes, so each watch is compared with the union of all watches' events.
  * drawing/watches.ts draws the result.
  */
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
 import { t } from './text.ts';
 
@@ -41,19 +41,7 @@ interface WatchPayload {
   readonly rangeEnd?: string;
   readonly startRevision?: number;
   readonly filters?: readonly string[];
-  readonly events?: readonly string[];
-}
-
-interface Change {
-  readonly key: string;
-  readonly revision: number;
-}
-
-/** Parses "put key = value \@12" or "delete key \@13". */
-function changeOf(text: string): Change | null {
-  const found = /^(?:put (.*?) = [\s\S]*|delete (.*)) @(\d+)$/.exec(text);
-  if (found === null) return null;
-  return { key: found[1] ?? found[2] ?? '', revision: Number(found[3]) };
+  readonly events?: readonly WatchedChange[];
 }
 
 class Track {
@@ -86,13 +74,19 @@ class Track {
     return key >= low && (rangeEnd === '\0' || key < rangeEnd);
   }
 
-  receive(event: number, atNs: number, revision: number, news: WatchPayload, known: readonly Change[]): void {
-    if (news.kind !== 'events') {
-      this.progress(event, atNs, revision, news, known);
+  receive(
+    event: number,
+    atNs: number,
+    revision: number,
+    payload: WatchPayload,
+    known: readonly WatchedChange[],
+  ): void {
+    if (payload.kind !== 'events') {
+      this.progress(event, atNs, revision, payload, known);
       return;
     }
     const flaws = new Set<WatchFlaw>();
-    const changes = (news.events ?? []).map(changeOf).filter((change) => change !== null);
+    const changes = payload.events ?? [];
     const lowest = Math.min(...changes.map((change) => change.revision));
     if (this.misses(known, lowest)) flaws.add('gap');
     for (const change of changes) {
@@ -116,17 +110,17 @@ class Track {
     event: number,
     atNs: number,
     revision: number,
-    news: WatchPayload,
-    known: readonly Change[],
+    payload: WatchPayload,
+    known: readonly WatchedChange[],
   ): void {
-    const kind = news.kind === 'progress' || news.kind === 'resumed' ? news.kind : 'end';
+    const kind = payload.kind === 'progress' || payload.kind === 'resumed' ? payload.kind : 'end';
     const flaws: WatchFlaw[] = [];
-    if (news.kind === 'created') {
+    if (payload.kind === 'created') {
       if (this.next === 0) this.next = revision + 1;
       this.points.push({ event, atNs, revision, kind: 'opened', flaws });
       return;
     }
-    if (news.kind === 'progress') {
+    if (payload.kind === 'progress') {
       // A progress notification guarantees that all events up to its revision were delivered.
       if (this.misses(known, revision + 1)) flaws.push('gap');
       this.next = Math.max(this.next, revision + 1);
@@ -138,10 +132,10 @@ class Track {
    * Whether this watch missed a change to its range, from its next expected revision up to but excluding
    * `revision`.
    */
-  private misses(known: readonly Change[], revision: number): boolean {
+  private misses(known: readonly WatchedChange[], revision: number): boolean {
     if (this.next === 0 || (this.opening.filters ?? []).length > 0) return false;
     for (let at = firstFrom(known, this.next); at < known.length; at++) {
-      const change = known[at] as Change;
+      const change = known[at] as WatchedChange;
       if (change.revision >= revision) return false;
       if (this.covers(change.key) && !this.received.has(`${change.revision}/${change.key}`)) return true;
     }
@@ -149,12 +143,12 @@ class Track {
   }
 }
 
-function firstFrom(known: readonly Change[], revision: number): number {
+function firstFrom(known: readonly WatchedChange[], revision: number): number {
   let low = 0;
   let high = known.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((known[middle] as Change).revision < revision) low = middle + 1;
+    if ((known[middle] as WatchedChange).revision < revision) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -163,12 +157,12 @@ function firstFrom(known: readonly Change[], revision: number): number {
 /** Returns the history of every watch, sorted by client and then by creation order. */
 export function watchTracks({ trace, rare }: Pick<RunModel, 'trace' | 'rare'>): readonly WatchTrack[] {
   const events = [...(rare.get(-1)?.watched.refs ?? [])].filter((at) => trace.kinds[at] === Kind.watched);
-  const news = events.map((event) => JSON.parse(trace.text(event, watchText)) as WatchPayload);
-  const known = knownChanges(news);
+  const payloads = events.map((event) => JSON.parse(trace.text(event, watchText)) as WatchPayload);
+  const known = knownChanges(payloads);
   const tracks = new Map<number, Track>();
   events.forEach((event, i) => {
     const watch = trace.arg(event, watchNumber);
-    const payload = news[i] as WatchPayload;
+    const payload = payloads[i] as WatchPayload;
     const track = tracks.get(watch);
     if (track === undefined) tracks.set(watch, new Track(watch, trace.lanes[event] as number, payload));
     else
@@ -177,13 +171,10 @@ export function watchTracks({ trace, rare }: Pick<RunModel, 'trace' | 'rare'>): 
   return [...tracks.values()].sort((a, b) => a.lane - b.lane || a.watch - b.watch);
 }
 
-function knownChanges(news: readonly WatchPayload[]): readonly Change[] {
-  const byName = new Map<string, Change>();
-  for (const { events } of news) {
-    for (const text of events ?? []) {
-      const change = changeOf(text);
-      if (change !== null) byName.set(`${change.revision}/${change.key}`, change);
-    }
+function knownChanges(payloads: readonly WatchPayload[]): readonly WatchedChange[] {
+  const byName = new Map<string, WatchedChange>();
+  for (const { events } of payloads) {
+    for (const change of events ?? []) byName.set(`${change.revision}/${change.key}`, change);
   }
   return [...byName.values()].sort((a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1));
 }

@@ -65,7 +65,7 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     ),
     h(
       'div',
-      { class: `swarm-verdict ${open.length === 0 ? 'passed' : 'violated'}`, role: 'status' },
+      { class: `swarm-verdict ${open.length === 0 ? 'passed' : 'failed'}`, role: 'status' },
       h(
         'strong',
         {},
@@ -130,11 +130,11 @@ function swarmParts(report: SwarmReport): Child[] {
     h('p', { class: 'quiet' }, t`build ${report.build} \u00b7 ${report.files.join(', ')}`),
     h(
       'div',
-      { class: `swarm-verdict ${passed ? 'passed' : 'violated'}`, role: 'status' },
+      { class: `swarm-verdict ${passed ? 'passed' : 'failed'}`, role: 'status' },
       h(
         'strong',
         {},
-        passed ? t`\u2713 Passed: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Failed`,
+        passed ? t`\u2713 Passed: no violation in ${count(report.runs)} runs` : t`\u2717 Failed`,
       ),
       passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, translatedMessage(reason)))),
     ),

@@ -170,7 +170,7 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
     ...part(t`Guarantee`, h('p', {}, exhibit.guarantee)),
     ...part(t`The bug`, h('p', {}, exhibit.cause)),
     ...part(
-      t`What was done`,
+      t`Faults and events`,
       h('ol', {}, ...(exhibit.script?.schedule ?? []).map((step) => h('li', {}, step))),
     ),
     ...part(

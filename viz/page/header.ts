@@ -1,4 +1,5 @@
 /** The header and legend above the timeline. */
+import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
@@ -77,21 +78,21 @@ function stat(name: string, value: string): HTMLElement {
 }
 
 function verdict(session: Session): HTMLElement {
-  if (session.live) return verdictPill('unknown', '\u25cf', t`live: not checked yet`);
+  if (session.live) return verdictPill('pending', '\u25cf', t`live: not checked yet`);
   const { verdict: found } = session.model.info;
-  const unknown = found.checks.some((check) => check.status === 'unknown');
-  if (!found.passed) {
-    const [first = t`a check`, ...others] = new Set(found.violations.map((violation) => violation.id));
+  const name = verdictNameOf(found);
+  if (name === 'failed') {
+    const [first, ...others] = new Set(found.violations.map((violation) => violation.id));
     const more = others.length > 0 ? ` + ${others.length}` : '';
-    return verdictPill('violated', '\u2717', t`violated: ${first}${more}`);
+    return verdictPill(name, '\u2717', t`failed: ${first}${more}`);
   }
-  if (unknown) return verdictPill('unknown', '?', t`undecided`);
+  if (name === 'inconclusive') return verdictPill(name, '?', t`inconclusive`);
   const notGuaranteed = found.checks.filter((check) => check.status === 'not guaranteed').length;
   const label = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not guaranteed` : t`passed`;
   return verdictPill('passed', '\u2713', label);
 }
 
-function verdictPill(kind: string, mark: string, label: string): HTMLElement {
+function verdictPill(kind: VerdictName | 'pending', mark: string, label: string): HTMLElement {
   return h(
     'div',
     { class: `verdict ${kind}`, title: label },

@@ -162,7 +162,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
     ...damageSections(info),
     ...(goals.length > 0 ? [section(t`Goals of the scenario`, h('ul', { class: 'goals' }, ...goals))] : []),
     section(
-      t`What was done`,
+      t`Faults and events`,
       ...listedFlags.map((flag) =>
         jump(
           translatedMessage(flag.description) || translated(flag.label),
@@ -185,6 +185,15 @@ const statusMarks = {
   'not exercised': '\u25cb',
 } as const;
 
+/** The names that the CLI uses for a check's status. */
+const statusLabels: Readonly<Record<CheckResult['status'], string>> = {
+  passed: translatable('passed'),
+  violated: translatable('failed'),
+  unknown: translatable('inconclusive'),
+  'not guaranteed': translatable('not guaranteed'),
+  'not exercised': translatable('not exercised'),
+};
+
 function checkItem(check: CheckResult): HTMLElement {
   return h(
     'li',
@@ -194,7 +203,7 @@ function checkItem(check: CheckResult): HTMLElement {
       'div',
       {},
       h('strong', {}, check.id),
-      h('span', { class: 'status' }, translated(check.status)),
+      h('span', { class: 'status' }, translated(statusLabels[check.status])),
       h('p', {}, translatedGuarantee(check)),
       h('p', { class: 'quiet' }, translatedMessage(check.detail)),
     ),
@@ -202,7 +211,7 @@ function checkItem(check: CheckResult): HTMLElement {
 }
 
 const copyLabels: Readonly<Record<DamagedMember['copy'], string>> = {
-  repaired: translatable('whole again'),
+  repaired: translatable('repaired'),
   damaged: translatable('damaged, and the member detects it'),
   forgetful: translatable('may lack what it acknowledged'),
 };

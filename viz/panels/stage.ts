@@ -8,6 +8,7 @@
  * runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything except
  * the stage (`embed`).
  */
+import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, h, svg } from '../drawing/dom.ts';
@@ -114,16 +115,18 @@ function plainNews(
     case Kind.pause:
       return t`${name} is paused`;
     case Kind.resume:
-      return t`${name} goes on`;
-    case Kind.fault:
-      if (trace.text(event, 0).includes('"heal"')) return t`The network is whole again`;
-      return trace.text(event, 0).includes('"partition"') ? t`The network breaks` : '';
+      return t`${name} resumes`;
+    case Kind.fault: {
+      const { kind } = fieldsOf(trace.text(event, 0));
+      if (kind === 'heal') return t`The network is repaired`;
+      return kind === 'partition' ? t`The network breaks` : '';
+    }
     case Kind.role: {
       const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
       const before = lives.get(trace.lanes[event] as number)?.roles.findLast((span) => span.event < event);
-      const givesWay =
+      const stepsDown =
         role === 'follower' && before?.role === Role.leader && before.endNs === trace.timesNs[event];
-      return role === 'leader' || role === 'candidate' || givesWay
+      return role === 'leader' || role === 'candidate' || stepsDown
         ? t`${name} becomes ${translated(role)}`
         : '';
     }
@@ -132,8 +135,8 @@ function plainNews(
       const operation = operations.byId(trace.arg(event, 0));
       if (operation === undefined) return '';
       return event === operation.invokeEvent
-        ? t`${name} asks: ${translated(plainCall(operation))}`
-        : t`${name} hears: ${translated(plainResponse(operation))}`;
+        ? t`${name} sends: ${translated(plainCall(operation))}`
+        : t`${name} receives: ${translated(plainResponse(operation))}`;
     }
     default:
       return '';
@@ -148,8 +151,8 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   if (role === 'leader') return t`${name} is chosen to decide`;
   if (kind === Kind.crash) return t`${name} breaks down`;
   if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
-  const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0))?.label : undefined;
-  return call === undefined ? '' : t`${name} asks them to keep ${call.slice('put '.length)}`;
+  const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0)) : undefined;
+  return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
 }
 
 /** A lesson's question that the learner has not answered yet. */

@@ -23,7 +23,7 @@ import type { SessionChange, Session } from '../drawing/session.ts';
 import { raftLogAt } from '../model/disk.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
 import { type MemberState, memberStateAt, Role } from '../model/members.ts';
-import type { Operation } from '../model/operations.ts';
+import { fieldsOf, formatValue, isSuccessfulGet, type Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { eventsOf, lowerBound } from '../model/trace.ts';
@@ -143,16 +143,15 @@ const nameOf = ({ info }: RunModel, lane: number): string =>
 const stateOf = ({ trace, lives, progress }: RunModel, lane: number, event: number): MemberState =>
   memberStateAt(trace, lives.get(lane), progress.get(lane), event);
 
-function responseCause(
-  model: RunModel,
-  { lane, label: description, result, invokeEvent, returnEvent }: Operation,
-): Cause {
+function responseCause(model: RunModel, operation: Operation): Cause {
+  const { lane, label: description, result, response, invokeEvent, returnEvent } = operation;
   const name = nameOf(model, lane);
   if (returnEvent < 0)
     return { event: invokeEvent, description: t`${name} sends ${description}, and never gets a response` };
+  const outcome = isSuccessfulGet(operation) ? formatValue(response['value']) : translated(result);
   return {
     event: returnEvent,
-    description: t`${name} gets the response to ${description}: ${translated(result.replace(/^= /, ''))}`,
+    description: t`${name} gets the response to ${description}: ${outcome}`,
   };
 }
 
@@ -438,11 +437,12 @@ function wrongWatch(model: RunModel, violation: Violation, last: number): Cause[
   );
   const made = eventsOf(trace, 'apply').find((event) => trace.arg(event, 1) >= revision) ?? -1;
   const resumed =
-    news.findLast((event) => trace.text(event, argument('watched', 'text')).includes('"resumed"')) ?? -1;
+    news.findLast(
+      (event) => fieldsOf(trace.text(event, argument('watched', 'text')))['kind'] === 'resumed',
+    ) ?? -1;
   const since = (kind: KindName, where: (event: number) => boolean = () => true): number =>
     lastOf(model, kind, last, (event) => event > made && made >= 0 && where(event));
-  const isCompaction = (event: number): boolean =>
-    operations.byId(trace.arg(event, 0))?.label.startsWith('compact') === true;
+  const isCompaction = (event: number): boolean => operations.byId(trace.arg(event, 0))?.method === 'compact';
   return [
     ...cause(made, () => t`The change of revision ${revision} is made, first on ${laneNameAt(model, made)}`),
     ...cause(opened, () => t`${client} begins watch ${watch}`),

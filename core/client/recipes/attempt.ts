@@ -4,9 +4,10 @@ import { nsPerMs } from '../../limits.ts';
 import { type EtcdClient, nanoseconds, type Outcome, type Task } from '../api.ts';
 
 /** The result of a recipe operation. */
-export type RecipeResult<Value> = { readonly status: 'ok'; readonly value: Value } | Failure;
+export type RecipeResult<Value> = { readonly status: 'ok'; readonly value: Value } | RecipeFailure;
 
-export type Failure =
+/** The reason why a recipe operation did not succeed. */
+export type RecipeFailure =
   /** The deadline passed. */
   | { readonly status: 'timeout' }
   /** The session or its ownership has ended. Another client may now hold what it owned. */
@@ -70,7 +71,7 @@ function isFinal({ error }: Exclude<Outcome<never>, { readonly status: 'ok' }>):
 }
 
 /** Converts a failed outcome to a recipe failure. "Lease not found" means that the session is lost. */
-export function failure(outcome: Exclude<Outcome<never>, { readonly status: 'ok' }>): Failure {
+export function failure(outcome: Exclude<Outcome<never>, { readonly status: 'ok' }>): RecipeFailure {
   const { status, message, error } = outcome;
   return error?.message === errors.leaseNotFound.message ? { status: 'lost' } : { status, message };
 }

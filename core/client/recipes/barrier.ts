@@ -109,6 +109,7 @@ export class DoubleBarrier {
     this.count = count;
   }
 
+  /** Joins the group, and waits up to `timeoutMs` until all its participants have entered. */
   *enter(timeoutMs: number): Task<RecipeResult<null>> {
     const untilNs = yield* deadlineNs(this.session.client, timeoutMs);
     const register = yield* this.register(untilNs);

@@ -28,6 +28,7 @@ import type { Session } from './session.ts';
  * external work.
  */
 export class Election {
+  /** The session whose lease holds the candidacy. */
   readonly session: Session;
   private readonly prefix: ByteString;
 
@@ -71,8 +72,11 @@ export class Election {
   }
 }
 
+/** The current leader of an election. */
 export interface Leader {
+  /** The leader's fencing token. Every later leader has a higher one. */
   readonly token: number;
+  /** The value that the leader last proclaimed. */
   readonly value: ByteString;
   /** Revision of the leader's last proclamation. */
   readonly modRevision: number;

@@ -27,15 +27,18 @@ import type { Session } from './session.ts';
 /** Page size for reading a snapshot. */
 const pageKeys = 500;
 
+/** A change to one key. */
 export interface PairChange {
+  /** The key that changed. */
   readonly key: ByteString;
   /** Null if the key did not exist. */
   readonly before: KeyValue | null;
+  /** Null if the key was deleted. */
   readonly after: KeyValue | null;
 }
 
 /** A transition from one state of the prefix to a later one. */
-export interface Step {
+export interface FollowerUpdate {
   /** `snapshot` means that the whole prefix was reread, so intermediate changes are unknown. */
   readonly kind: 'snapshot' | 'events';
   /** The revision of the new state. */
@@ -45,8 +48,10 @@ export interface Step {
 }
 
 /** The pairs under a prefix at one revision, from which a follower can resume. */
-interface FollowedState {
+export interface FollowedState {
+  /** The store revision of `pairs`. */
   readonly revision: number;
+  /** All pairs under the prefix at that revision. */
   readonly pairs: readonly KeyValue[];
 }
 
@@ -64,6 +69,7 @@ export class Follower {
   revision: number;
   /** Number of snapshots read. */
   snapshots = 0;
+  /** The local copy of the prefix, by key. */
   readonly pairs = new SortedMap<ByteString, KeyValue>();
   private readonly client: EtcdClient;
   private readonly prefix: ByteString;
@@ -78,7 +84,7 @@ export class Follower {
   }
 
   /** Returns the next step, or null on timeout. */
-  *next(timeoutMs: number): Task<Step | null> {
+  *next(timeoutMs: number): Task<FollowerUpdate | null> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     for (;;) {
       if (this.pending.length > 0) return this.takeRevision();
@@ -111,7 +117,7 @@ export class Follower {
   }
 
   /** One revision at a time, so that no state shows half of a txn. */
-  private takeRevision(): Step {
+  private takeRevision(): FollowerUpdate {
     const revision = (this.pending[0] as Event).kv.mod_revision;
     const count = this.pending.findIndex(({ kv }) => kv.mod_revision !== revision);
     const events = this.pending.splice(0, count < 0 ? this.pending.length : count);
@@ -127,7 +133,7 @@ export class Follower {
     return { key, before, after };
   }
 
-  private *snapshotInTime(untilNs: number): Task<Step | null> {
+  private *snapshotInTime(untilNs: number): Task<FollowerUpdate | null> {
     for (;;) {
       const step = yield* this.snapshot(untilNs);
       const ms = yield* leftMs(this.client, untilNs);
@@ -136,7 +142,7 @@ export class Follower {
     }
   }
 
-  private *snapshot(untilNs: number): Task<Step | null> {
+  private *snapshot(untilNs: number): Task<FollowerUpdate | null> {
     const read = yield* readAll(this.client, this.prefix, untilNs);
     // Leave the revision unchanged, so that the next call retries the watch or the snapshot.
     if (read === null) return null;
@@ -184,7 +190,9 @@ export function* readAll(
 
 /** A configuration at one revision. `values` is keyed and sorted by name relative to the prefix. */
 export interface Configuration {
+  /** The store revision of this version. */
   readonly revision: number;
+  /** The settings, by name. */
   readonly values: ReadonlyMap<ByteString, ByteString>;
 }
 
@@ -311,8 +319,11 @@ export function* unregister(
   return deleted.status === 'ok' ? done(deleted.response.succeeded) : failure(deleted);
 }
 
-interface Instance {
+/** A registered instance of a service. */
+export interface RegisteredInstance {
+  /** The name under which the instance registered. */
   readonly name: ByteString;
+  /** The address that the instance registered. */
   readonly address: ByteString;
 }
 
@@ -326,17 +337,18 @@ export class ServiceView {
     this.follower = new Follower(client, this.folder);
   }
 
+  /** The store revision that the local copy reflects. */
   get revision(): number {
     return this.follower.revision;
   }
 
   /** Waits for a change. Returns null on timeout. */
-  next(timeoutMs: number): Task<Step | null> {
+  next(timeoutMs: number): Task<FollowerUpdate | null> {
     return this.follower.next(timeoutMs);
   }
 
   /** The instances, sorted by name. */
-  instances(): Instance[] {
+  instances(): RegisteredInstance[] {
     return this.follower
       .all()
       .map(({ key, value }) => ({ name: key.slice(this.folder.length) as ByteString, address: value }));
@@ -365,16 +377,18 @@ export class SelfMetadata {
     this.follower = new Follower(client, prefix);
   }
 
+  /** The store revision that the local copy reflects. */
   get revision(): number {
     return this.follower.revision;
   }
 
+  /** The number of full reads so far. */
   get snapshots(): number {
     return this.follower.snapshots;
   }
 
   /** Waits for a change and applies it. Returns null on timeout. */
-  next(timeoutMs: number): Task<Step | null> {
+  next(timeoutMs: number): Task<FollowerUpdate | null> {
     return this.follower.next(timeoutMs);
   }
 

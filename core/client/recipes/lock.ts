@@ -26,6 +26,7 @@ import type { Session } from './session.ts';
 
 /** A key in the wait queue of a lock or election. */
 export interface Ownership {
+  /** The owner's key in the queue. */
   readonly key: ByteString;
   /**
    * The key's create revision, which is higher for every later owner. Pass it to external resources as a
@@ -164,6 +165,7 @@ export function* leaveWaitQueue(
  * - That an attempt with an unknown outcome leaves no key in the wait queue. Close the session to remove it.
  */
 export class Mutex {
+  /** The session whose lease holds the lock. */
   readonly session: Session;
   private readonly prefix: ByteString;
 
@@ -195,9 +197,11 @@ export class Mutex {
 /** Tokens are zero-padded to fit any revision below 2^53, so that string order equals numeric order. */
 const tokenDigits = 16;
 
+/** The result of `FencedRegister.write`. */
 export interface FencedWrite {
   /** False if the register has seen a higher token, which means that the writer has lost the lock. */
   readonly accepted: boolean;
+  /** The store's revision after the request. */
   readonly revision: number;
 }
 
@@ -221,6 +225,7 @@ export class FencedRegister {
     this.valueKey = `${key}/value` as ByteString;
   }
 
+  /** Writes `value`, unless the register has already seen a token higher than `token`. */
   *write(token: number, value: ByteString): Task<RecipeResult<FencedWrite>> {
     const { fenceKey, valueKey } = this;
     const padded = String(token).padStart(tokenDigits, '0') as ByteString;

@@ -15,13 +15,17 @@ import { txnOperationsMax } from '../../limits.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
 import { type RecipeResult, deadlineNs, done, failure, retryUntil } from './attempt.ts';
-import { Follower, type PairChange, readAll, type Step } from './follow.ts';
+import { Follower, type PairChange, readAll, type FollowerUpdate } from './follow.ts';
 
+/** The source and the destination of a `Mirror`. */
 export interface MirrorEnds {
+  /** The client that reads the source. */
   readonly source: EtcdClient;
+  /** The prefix to copy. */
   readonly sourcePrefix: ByteString;
   /** A client of another cluster, or of the same cluster if the prefix differs. */
   readonly destination: EtcdClient;
+  /** The prefix that replaces `sourcePrefix` in the copied keys. */
   readonly destinationPrefix: ByteString;
   /** The destination key that stores the position. It must be outside `destinationPrefix`. */
   readonly positionKey: ByteString;
@@ -52,6 +56,7 @@ export class Mirror {
     return Number(this.position ?? '0');
   }
 
+  /** The number of full reads of the source so far. */
   get snapshots(): number {
     return this.follower?.snapshots ?? 0;
   }
@@ -61,7 +66,7 @@ export class Mirror {
    * means that another mirror is writing to the destination; a new `Mirror` can resume from its position.
    * After any other failure, call `next` again.
    */
-  *next(timeoutMs: number): Task<RecipeResult<Step | null>> {
+  *next(timeoutMs: number): Task<RecipeResult<FollowerUpdate | null>> {
     const untilNs = yield* deadlineNs(this.ends.source, timeoutMs);
     if (this.follower === null) {
       const resumed = yield* this.resume(untilNs);
@@ -107,7 +112,7 @@ export class Mirror {
     }
   }
 
-  private *write({ changes, revision }: Step, untilNs: number): Task<RecipeResult<null>> {
+  private *write({ changes, revision }: FollowerUpdate, untilNs: number): Task<RecipeResult<null>> {
     const target = String(revision) as ByteString;
     const operations = changes.map((change) => this.operation(change));
     for (let from = 0; ; from += operationsMax) {

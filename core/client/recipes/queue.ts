@@ -35,6 +35,7 @@ export class Queue {
     this.queue = new ClaimingQueue(client, name, (untilNs) => this.head(untilNs));
   }
 
+  /** Appends an item. The result has the revision at which it was added. */
   enqueue(value: ByteString): Task<RecipeResult<{ readonly revision: number }>> {
     return this.queue.enqueue(this.queue.items, value);
   }
@@ -44,6 +45,7 @@ export class Queue {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
+  /** Marks the item as processed. The value is false if it was already acknowledged. */
   acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
@@ -92,10 +94,12 @@ export class PriorityQueue {
     return this.queue.enqueue(folder as ByteString, value);
   }
 
+  /** Claims the next item in priority order for `consumer`. Waits up to `timeoutMs` if the queue is empty. */
   dequeue(consumer: ByteString, timeoutMs: number): Task<RecipeResult<Claim>> {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
+  /** Marks the item as processed. The value is false if it was already acknowledged. */
   acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
@@ -133,7 +137,9 @@ export class PriorityQueue {
 
 /** An item that a consumer has claimed and holds until it acknowledges it. */
 export interface Claim {
+  /** The item's payload. */
   readonly value: ByteString;
+  /** The key that records the claim. */
   readonly key: ByteString;
   /** Identifies the claim. A redelivery of the same claim has the same revision. */
   readonly revision: number;

@@ -16,7 +16,9 @@ const livenessPollMs = 250;
  * (`FencedRegister` in lock.ts).
  */
 export class Session {
+  /** The client that renews the lease. */
   readonly client: EtcdClient;
+  /** The session's lease. Keys that are attached to it are deleted when the session ends. */
   readonly lease: LeaseId;
   /** The granted TTL, which may be longer than the requested one. */
   readonly ttlSeconds: number;

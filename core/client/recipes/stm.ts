@@ -10,7 +10,15 @@ import type { Compare, RequestOp } from '../../api/kv.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import type { LeaseId } from '../../store/mvcc/revision.ts';
 import type { EtcdClient, Task } from '../api.ts';
-import { type RecipeResult, deadlineNs, done, type Failure, failure, retryUntil, leftMs } from './attempt.ts';
+import {
+  type RecipeResult,
+  deadlineNs,
+  done,
+  type RecipeFailure,
+  failure,
+  retryUntil,
+  leftMs,
+} from './attempt.ts';
 
 /**
  * The isolation level, which determines what a commit validates.
@@ -28,34 +36,42 @@ export type Isolation = 'serializable-snapshot' | 'serializable' | 'repeatable-r
  * The operations available to a transaction body. The body reruns after a conflict, so it must have no other
  * side effects.
  */
-export interface Transaction {
+export interface StmTransaction {
   /** Returns null if the key does not exist. Sees the transaction's own writes. */
   get(key: ByteString): Task<ByteString | null>;
+  /** Buffers a write until the commit. */
   put(key: ByteString, value: ByteString, lease?: LeaseId): void;
+  /** Buffers a delete until the commit. */
   delete(key: ByteString): void;
 }
 
-export interface Committed<Value> {
+/** The result of a successful `transact`. */
+export interface StmCommit<Value> {
+  /** The value that the body returned. */
   readonly value: Value;
   /**
    * The revision of the writes. For a read-only transaction, the revision at which it read or was validated.
    */
   readonly revision: number;
+  /** The keys that the last attempt read, with the mod revisions that it saw. */
   readonly reads: readonly { readonly key: ByteString; readonly modRevision: number }[];
+  /** The keys that the transaction put or deleted. */
   readonly writes: readonly ByteString[];
+  /** The number of attempts that were retried because of a conflict. */
   readonly conflicts: number;
 }
 
-export type TransactionBody<Value> = (transaction: Transaction) => Task<Value>;
+/** The body of a transaction. `transact` runs it again after each conflict. */
+export type TransactionBody<Value> = (transaction: StmTransaction) => Task<Value>;
 
 /** Thrown to abort the body when a read fails. */
 class ReadFailed extends Error {
   override readonly name = 'ReadFailed';
-  readonly failure: Failure;
+  readonly failure: RecipeFailure;
   /** Whether to rerun the transaction, because its snapshot revision may have been compacted. */
   readonly retryable: boolean;
 
-  constructor(cause: Failure, retryable: boolean) {
+  constructor(cause: RecipeFailure, retryable: boolean) {
     super(cause.status);
     this.failure = cause;
     this.retryable = retryable;
@@ -79,7 +95,7 @@ export function* transact<Value>(
   isolation: Isolation,
   body: TransactionBody<Value>,
   timeoutMs: number,
-): Task<RecipeResult<Committed<Value>>> {
+): Task<RecipeResult<StmCommit<Value>>> {
   const untilNs = yield* deadlineNs(client, timeoutMs);
   for (let conflicts = 0; ; conflicts++) {
     const draft = new Draft(client, isolation, untilNs);
@@ -112,7 +128,7 @@ interface Write {
 }
 
 /** One attempt of a transaction, with its read and write sets. */
-class Draft implements Transaction {
+class Draft implements StmTransaction {
   private readonly client: EtcdClient;
   private readonly isolation: Isolation;
   private readonly untilNs: number;
@@ -151,7 +167,7 @@ class Draft implements Transaction {
     this.writeSet.set(key, { value: null, lease: undefined });
   }
 
-  reads(): Committed<null>['reads'] {
+  reads(): StmCommit<null>['reads'] {
     return [...this.readSet].map(([key, { modRevision }]) => ({ key, modRevision }));
   }
 

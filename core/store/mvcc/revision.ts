@@ -31,6 +31,7 @@ export const noLease: LeaseId = 0n;
 
 /** mvccpb.KeyValue: one key at one revision. */
 export interface KeyValue {
+  /** The key. It is never empty. */
   readonly key: ByteString;
   /** Revision of the put that created the key's current generation. */
   readonly create_revision: number;
@@ -38,7 +39,9 @@ export interface KeyValue {
   readonly mod_revision: number;
   /** Number of puts in the current generation, 1 for the one that created it. */
   readonly version: number;
+  /** The stored value. */
   readonly value: ByteString;
+  /** The lease that the key is attached to, or 0 for none. */
   readonly lease: LeaseId;
 }
 

@@ -7,6 +7,7 @@ export type WatchFilter = 'NOPUT' | 'NODELETE' | number;
 
 /** etcdserverpb.WatchCreateRequest. */
 export interface WatchCreateRequest {
+  /** The key to watch, or the start of the range. */
   readonly key: ByteString;
   /** Absent or empty: this key alone. "\0": every key >= `key`. Otherwise keys in [key, range_end). */
   readonly range_end?: ByteString;
@@ -14,6 +15,7 @@ export interface WatchCreateRequest {
   readonly start_revision?: number;
   /** If true, the watcher periodically gets an empty response that reports its progress. */
   readonly progress_notify?: boolean;
+  /** The event types to omit (default: none). */
   readonly filters?: readonly WatchFilter[];
   /** If true, events include the previous pair, unless it was compacted. */
   readonly prev_kv?: boolean;
@@ -23,13 +25,16 @@ export interface WatchCreateRequest {
   readonly fragment?: boolean;
 }
 
+/** Whether a watch event is a write or a deletion. */
 export type EventType = 'PUT' | 'DELETE';
 
 /** mvccpb.Event: one change of one key. Immutable, and shared by all watchers that get it. */
 export interface Event {
+  /** Whether the key was written or deleted. */
   readonly type: EventType;
   /** For a delete, holds only the key and the delete's revision as `mod_revision`. */
   readonly kv: KeyValue;
+  /** The pair before the change, if the watch requested it and the key existed. */
   readonly prev_kv?: KeyValue;
 }
 

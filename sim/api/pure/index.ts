@@ -6,14 +6,28 @@ import type { Machines, Scenario } from '../../run/scenario.ts';
 import type { EtcdService } from '../../services/etcd/service.ts';
 
 export type { BugId } from '../../../core/bugs.ts';
+export type { AutoCompaction } from '../../../core/limits.ts';
+export type { DiskErrorCode, LogLevel, Random, Token } from '../../../core/ports.ts';
+export type { MessageTypeName } from '../../../core/raft/message_names.ts';
 export { type FieldPath, UsageError } from '../../base/usage_error.ts';
-export { anyOf, impossible, type Model } from '../../checkers/linearizability/model.ts';
+export { anyOf, impossible, type Model, type AnyOf } from '../../checkers/linearizability/model.ts';
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../../faults/default_nemesis.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../../faults/define.ts';
-export type { AnyFaultType, DiskPolicy } from '../../faults/fault.ts';
-export { field, type Fields, type MachineList, type MachineRef, type ValuesOf } from '../../faults/fields.ts';
-export type { ScheduledFault } from '../../faults/schedule.ts';
-export { type GroupView, type Nemesis, usualDisk } from '../../faults/nemesis.ts';
+export type { BitRotOptions } from '../../faults/disk.ts';
+export type { AnyFaultType, DiskPolicy, NameOf, DrawOptions, Harm, DiskView } from '../../faults/fault.ts';
+export {
+  field,
+  type Fields,
+  type MachineList,
+  type MachineRef,
+  type ValuesOf,
+  type Reference,
+  type FieldTypes,
+  type InputsOf,
+} from '../../faults/fields.ts';
+export type { ScheduledFault, FaultAction } from '../../faults/schedule.ts';
+export { type GroupView, type Nemesis, usualDisk, type RandomFault } from '../../faults/nemesis.ts';
+export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../../faults/network.ts';
 export {
   type RequestResult,
   type RequestOptions,
@@ -68,21 +82,47 @@ export {
   type EtcdService,
   type EtcdState,
 } from '../../services/etcd/service.ts';
+export type { ClusterRequest } from '../../services/etcd/faults/context.ts';
+export type { ClientCall } from '../../services/etcd/faults/client.ts';
+export type { EtcdVerbs } from '../../services/etcd/nemesis.ts';
 export { type MessageField, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-export type { RunSummary } from '../../trace/run_info.ts';
+export type { RunSummary, Knobs } from '../../trace/run_info.ts';
 export type {
   CheckResult,
   Property,
   PropertyReport,
   SourceLocation,
   Violation,
+  ViolationContext,
 } from '../../trace/violation.ts';
-export type { CrashMode, DiskFaultSettings } from '../../world/disk/faults.ts';
-export { FileError, type FileSystem } from '../../world/disk/filesystem.ts';
+export type {
+  CrashMode,
+  DiskFaultSettings,
+  DiskFaults,
+  DamageKind,
+  DiskLatency,
+} from '../../world/disk/faults.ts';
+export {
+  FileError,
+  type FileSystem,
+  type FileErrorCode,
+  type FileEntry,
+  type FileAttributes,
+  type OpenOptions,
+} from '../../world/disk/filesystem.ts';
+export type { Dns } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
 export type { RandomStream } from '../../world/random.ts';
-export { type CallRules, type Script, script, sleep, until } from '../../world/script.ts';
-export type { TcpAddress, TcpHandler, TcpListener, TcpSocket, TcpSockets } from '../../world/tcp.ts';
+export { type CallRules, type Script, script, sleep, until, type Wait } from '../../world/script.ts';
+export type {
+  TcpAddress,
+  TcpHandler,
+  TcpListener,
+  TcpSocket,
+  TcpSockets,
+  TcpErrorCode,
+  ListenOptions,
+} from '../../world/tcp.ts';
 
 /** The machines of a scenario that names none. */
 export type DefaultMachines = { readonly etcd: EtcdService };
@@ -91,6 +131,8 @@ export type DefaultMachines = { readonly etcd: EtcdService };
  * Returns its argument. It infers the types of the client, the nemesis and `services` from `machines`.
  *
  * @example
+ * import { etcd, scenario } from 'detcd';
+ *
  * export default scenario({
  *   machines: { etcd: etcd({ members: 5 }) },
  *   eventually: { 'has-leader': ({ services }) => services.etcd.leader !== 0 },

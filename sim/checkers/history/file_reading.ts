@@ -3,13 +3,17 @@
  * pairing of calls with responses.
  */
 import { endOfString, parseUntrustedJson } from '../../trace/untrusted_input.ts';
-import type { Operation, Outcome } from './operation.ts';
+import type { Operation, OperationOutcome } from './operation.ts';
 
 /** Thrown for a malformed history file. Reports the line, what was expected and what was found. */
 export class HistoryFormatError extends Error {
+  /** Always `HistoryFormatError`. */
   override readonly name = 'HistoryFormatError';
+  /** The line of the invalid input, starting at 1. */
   readonly line: number;
+  /** A description of the input that would have been valid. */
   readonly expected: string;
+  /** The input that was found instead. */
   readonly found: string;
 
   constructor(line: number, expected: string, found: string) {
@@ -73,7 +77,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     this.open.set(process, { id: ++this.calls, input, line, time: this.timeIn(line) });
   }
 
-  respond(line: number, process: number, kind: string, outcome: Outcome<Output>): void {
+  respond(line: number, process: number, kind: string, outcome: OperationOutcome<Output>): void {
     const called = this.open.get(process);
     if (called?.input.kind !== kind) {
       const expected = `a call of ${kind} by process ${process} before its response`;
@@ -91,7 +95,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     process: number,
     called: PendingCall<Input>,
     time: number | null,
-    outcome: Outcome<Output>,
+    outcome: OperationOutcome<Output>,
   ): void {
     this.operations.push({
       id: called.id,

@@ -14,15 +14,15 @@ import { compareStrings } from '../../../core/base/bytes.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
 import {
-  type Call,
+  type ObjectCall,
   type ObjectOperation,
   type Operation,
-  type Outcome,
-  type Step,
+  type OperationOutcome,
+  type TransactionStep,
   type TextInput,
   type TextOperation,
   type Transaction,
-  type Value,
+  type TransactionValue,
   watchWentBack,
 } from './operation.ts';
 import type { KvInput, KvOperation, KvOutput } from './registers.ts';
@@ -86,7 +86,7 @@ class Events {
     // Example transaction histories may omit the calls.
     if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, processNumber, request);
     if (isCall) return;
-    const outcome: Outcome<Edn> =
+    const outcome: OperationOutcome<Edn> =
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
     // This error is the watch's observation, so it counts as a result.
     const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
@@ -478,7 +478,7 @@ export function registersOf({ operations }: JepsenHistory): KvOperation[] {
 function changed<Input, Output>(
   { id, process, client = '', callNs, callSequence, returnNs, returnSequence }: JepsenOperation,
   input: Input,
-  outcome: Outcome<Output>,
+  outcome: OperationOutcome<Output>,
 ): Operation<Input, Output> {
   return { id, process, client, input, callNs, callSequence, returnNs, returnSequence, outcome };
 }
@@ -700,7 +700,11 @@ export function withInitialValues(request: readonly ObjectOperation[]): (readonl
     }
     if (began.size === 0) return calls;
     const prepared = [...began].map(([key, value], place) =>
-      setupOperation<Call, unknown>(place, { f: 'txn', value, ...(key === null ? {} : { key }) }, value),
+      setupOperation<ObjectCall, unknown>(
+        place,
+        { f: 'txn', value, ...(key === null ? {} : { key }) },
+        value,
+      ),
     );
     return [...prepared, ...calls];
   });
@@ -734,7 +738,7 @@ export function textsOf({ operations }: JepsenHistory): TextOperation[] {
   });
 }
 
-const stepKinds = new Map<string | null, Step['kind']>([
+const stepKinds = new Map<string | null, TransactionStep['kind']>([
   ['append', 'append'],
   ['w', 'write'],
   ['write', 'write'],
@@ -742,7 +746,7 @@ const stepKinds = new Map<string | null, Step['kind']>([
   ['read', 'read'],
 ]);
 
-function stepKindOf(verb: Edn | undefined): Step['kind'] | undefined {
+function stepKindOf(verb: Edn | undefined): TransactionStep['kind'] | undefined {
   return stepKinds.get(keywordOf(verb));
 }
 
@@ -752,7 +756,8 @@ export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transac
     const { input, outcome, callNs, returnNs } = operation;
     const request = { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const;
     const timed = hasCalls ? operation : { ...operation, returnNs: null, returnSequence: null };
-    if (outcome.status !== 'ok') return changed<typeof request, readonly Step[]>(timed, request, outcome);
+    if (outcome.status !== 'ok')
+      return changed<typeof request, readonly TransactionStep[]>(timed, request, outcome);
     const output = hasCalls
       ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output, input.key)
       : request.steps;
@@ -760,7 +765,7 @@ export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transac
   });
 }
 
-function stepsOf(line: number, value: Edn, group: Edn | undefined): Step[] {
+function stepsOf(line: number, value: Edn, group: Edn | undefined): TransactionStep[] {
   const fail = (found: Edn): never => {
     throw new HistoryFormatError(
       line,
@@ -769,7 +774,7 @@ function stepsOf(line: number, value: Edn, group: Edn | undefined): Step[] {
     );
   };
   if (!Array.isArray(value)) return fail(value);
-  return (value as readonly Edn[]).map((step): Step => {
+  return (value as readonly Edn[]).map((step): TransactionStep => {
     if (!Array.isArray(step) || step.length < 2 || step.length > 3) return fail(step);
     const [verb, key, own = null] = step as readonly Edn[];
     const kind = stepKindOf(verb);
@@ -781,12 +786,12 @@ function stepsOf(line: number, value: Edn, group: Edn | undefined): Step[] {
   });
 }
 
-function isAtom(value: Edn): value is Value {
+function isAtom(value: Edn): value is TransactionValue {
   return value === null || typeof value !== 'object';
 }
 
 /** Avoids a copy where possible, because long lists are read many times. */
-function listOf(values: readonly Edn[]): readonly Value[] {
+function listOf(values: readonly Edn[]): readonly TransactionValue[] {
   return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : identityOf(each)));
 }
 
@@ -833,7 +838,7 @@ export function callsOf(history: JepsenHistory, model: string): ObjectOperation[
     const response = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
     const isPut = puts(input.kind, model);
     const key = input.key ?? tuple;
-    const call: Call = {
+    const call: ObjectCall = {
       f: input.kind,
       value: plainOf(isPut && reportsValue(called, response) ? response : called, isPut),
       by: client,
@@ -846,7 +851,7 @@ export function callsOf(history: JepsenHistory, model: string): ObjectOperation[
 }
 
 /** `:dequeue 3`, `:acquire` */
-export function formatCall({ f, value, key }: Call, output: unknown): string {
+export function formatCall({ f, value, key }: ObjectCall, output: unknown): string {
   const shown = output ?? value ?? null;
   const formatted = asWritten(ednOf(shown));
   if (key !== undefined) return `:${f} [${key} ${formatted}]`;

@@ -16,7 +16,9 @@ export interface Operation<Input, Output> {
   readonly client?: string;
   /** The line of the call, if the history was read from a file. */
   readonly line?: number;
+  /** The request. */
   readonly input: Input;
+  /** The time of the call. Simulated runs use nanoseconds of virtual time. */
   readonly callNs: number;
   /** Counts calls and returns together: no two events of a history share (ns, sequence). */
   readonly callSequence: number;
@@ -25,11 +27,14 @@ export interface Operation<Input, Output> {
    * when the operation took effect.
    */
   readonly returnNs: number | null;
+  /** Like `callSequence`, for the response. Null if no response arrived. */
   readonly returnSequence: number | null;
-  readonly outcome: Outcome<Output>;
+  /** Whether the operation took effect, and its response. */
+  readonly outcome: OperationOutcome<Output>;
 }
 
-export type Outcome<Output> =
+/** How an operation ended. `fail` means that it had no effect. `unknown` means that it may have had one. */
+export type OperationOutcome<Output> =
   | { readonly status: 'ok'; readonly output: Output }
   /** Rejected, and certainly never applied. */
   | { readonly status: 'fail' }
@@ -38,27 +43,34 @@ export type Outcome<Output> =
 
 // --- transactions of lists and registers
 
-export type Value = string | number | boolean | null;
+/** A value that a transaction writes to a register or appends to a list. */
+export type TransactionValue = string | number | boolean | null;
 
-export type Step =
-  | { readonly kind: 'append' | 'write'; readonly key: string; readonly value: Value }
+/** One read or write within a transaction. */
+export type TransactionStep =
+  | { readonly kind: 'append' | 'write'; readonly key: string; readonly value: TransactionValue }
   /** A list's elements, or what a register held: null before the first write. */
-  | { readonly kind: 'read'; readonly key: string; readonly value: Value | readonly Value[] };
+  | {
+      readonly kind: 'read';
+      readonly key: string;
+      readonly value: TransactionValue | readonly TransactionValue[];
+    };
 
 /**
  * The output is the steps with their read results. The reads of a transaction without a response are unknown.
  */
 export type Transaction = Operation<
-  { readonly kind: 'txn'; readonly steps: readonly Step[] },
-  readonly Step[]
+  { readonly kind: 'txn'; readonly steps: readonly TransactionStep[] },
+  readonly TransactionStep[]
 >;
 
 /**
  * A request to an object: a function and its argument (`:f :enqueue, :value 3`). Responses are plain data.
  */
-export interface Call {
+export interface ObjectCall {
   /** `read`, `enqueue`, `acquire` */
   readonly f: string;
+  /** The function's argument, if it takes one. */
   readonly value?: unknown;
   /** Identifies the object, if the history covers several. */
   readonly key?: string;
@@ -66,7 +78,7 @@ export interface Call {
   readonly by?: string;
 }
 
-export type ObjectOperation = Operation<Call, unknown>;
+export type ObjectOperation = Operation<ObjectCall, unknown>;
 
 /** The result of a watch whose revisions decreased. Named after the error in Jepsen's etcd test. */
 export const watchWentBack = ':nonmonotonic-watch';

@@ -33,7 +33,7 @@ export const linearizabilityGuarantee = {
 
 /** Each model has its own inputs and outputs. */
 // oxlint-disable-next-line typescript/no-explicit-any
-type Describe = (input: any, output: any) => string;
+export type OperationDescriber = (input: any, output: any) => string;
 
 /**
  * If the budget runs out, the verdict is "unknown", which is not a pass. Explaining a violation has a
@@ -45,14 +45,18 @@ export interface CheckOptions extends Budget {
   /** The guarantee to name in the report. Default: `linearizabilityGuarantee`. */
   readonly guarantee?: Property;
   /** Formats an operation in the history's own notation. Overrides the model's `describe`. */
-  readonly describe?: Describe;
+  readonly describe?: OperationDescriber;
   /** True if the history's times only give the order of operations within each process. */
   readonly isTimeless?: boolean;
 }
 
+/** The result of `checkAgainstModel`. */
 export interface LinearizabilityReport {
+  /** `unknown` means that the budget ran out. It is not a pass. */
   readonly verdict: SearchVerdict;
+  /** The result for each property that was checked. */
   readonly checks: readonly HistoryCheck[];
+  /** The violations found. Empty unless the verdict is `violation`. */
   readonly violations: readonly Violation[];
   /** For each partition, the operation ids in a valid linearization. Empty if none was found. */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
@@ -60,7 +64,35 @@ export interface LinearizabilityReport {
   readonly explanations: readonly Explanation[];
 }
 
-/** Checks each partition of a history and explains the first one that is not linearizable. */
+/**
+ * Checks that a history is linearizable with respect to a model. It checks each partition (see `Model.part`)
+ * separately, and explains the first one that is not linearizable. The verdict is `unknown` if the search
+ * exceeds `options.stepsMax`.
+ *
+ * @example
+ * import { calls, checkAgainstModel, registerModel } from 'detcd/checkers';
+ *
+ * const history = calls([
+ *   { client: 'a', input: { f: 'write', value: 1 }, output: null, start: 0, end: 4 },
+ *   { client: 'b', input: { f: 'read' }, output: 0, start: 5, end: 8 }, // A stale read.
+ * ]);
+ * console.log(checkAgainstModel(history, registerModel(0), { stepsMax: 10_000 }).verdict); // violation
+ */
+export function checkAgainstModel<State, Input, Output>(
+  history: readonly Operation<Input, Output>[],
+  model: Model<State, Input, Output>,
+  options: CheckOptions,
+): LinearizabilityReport;
+/**
+ * `hintsFor` lets the built-in checkers refine the explanation for a partition.
+ * @internal
+ */
+export function checkAgainstModel<State, Input, Output>(
+  history: readonly Operation<Input, Output>[],
+  model: Model<State, Input, Output>,
+  options: CheckOptions,
+  hintsFor?: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'>,
+): LinearizabilityReport;
 export function checkAgainstModel<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,

@@ -21,10 +21,13 @@ import { counted, indented, summaryOf } from '../history/messages.ts';
 
 /** Why a partition is not linearizable: messages for people, and operation ids for the viewer. */
 export interface Explanation extends StructuredMessage {
+  /** The partition's key. */
   readonly key: string;
-  /** The operation that can't be placed, and when it returned. */
+  /** The id of the operation that cannot be linearized. */
   readonly culprit: number;
+  /** The time at which the culprit returned. */
   readonly atNs: number;
+  /** Further lines of explanation. */
   readonly details: readonly StructuredMessage[];
   /**
    * A linearization of the longest valid prefix (by return time). Includes pending and unknown operations
@@ -406,10 +409,12 @@ function smallestSubHistory<State, Input, Output>(
 }
 
 /** A position where the culprit cannot be linearized, and the reason. */
-interface ExcludedPosition extends StructuredMessage {
-  /** Ids of the operations before and after the position. Null at either end. */
+export interface ExcludedPosition extends StructuredMessage {
+  /** The id of the operation that precedes the position. Null at the start. */
   readonly after: number | null;
+  /** The id of the operation that follows the position. Null at the end. */
   readonly before: number | null;
+  /** Whether the real-time order or the object's state excludes the position. */
   readonly by: 'real time' | 'state';
   /**
    * The conflicting operation: it returned before the culprit was called, or it would observe the wrong

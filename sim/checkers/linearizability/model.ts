@@ -22,6 +22,7 @@ import { groupedCount, joined } from '../history/messages.ts';
 
 /** The sequential specification of an object. All functions must be pure. */
 export interface Model<State, Input, Output> {
+  /** The object's state before any operation. */
   readonly initial: State;
   /**
    * Returns the state after the operation, or `impossible` if the object cannot return `output` in `state`. A
@@ -53,7 +54,10 @@ export interface Model<State, Input, Output> {
    * Compares states that have the same `key`. Set this for large states, so that `key` can be a cheap hash.
    */
   readonly equal?: (a: State, b: State) => boolean;
-  /** An optional fast path. Returns null for histories that need the general search. */
+  /**
+   * An optional fast path. Returns null for histories that need the general search.
+   * @internal
+   */
   readonly fast?: PartitionChecker<Input, Output, SearchResult | null>;
 }
 
@@ -66,19 +70,25 @@ export const impossible: unique symbol = Symbol.for('detcd: impossible');
 /** Marks an `AnyOf`, a set of states that a nondeterministic object may be in. */
 const anyOfMark = Symbol.for('detcd: any of');
 
+/** The possible next states of a nondeterministic model. `anyOf` creates one. */
 export class AnyOf<State> {
+  /** The possible states. */
   readonly states: readonly State[];
+  /** @internal */
   readonly [anyOfMark] = true;
 
+  /** @internal */
   static [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && anyOfMark in value;
   }
 
+  /** @internal */
   constructor(states: readonly State[]) {
     this.states = states;
   }
 }
 
+/** Return this from a model's `step` if the operation may lead to any one of several states. */
 export function anyOf<State>(states: readonly State[]): AnyOf<State> {
   return new AnyOf(states);
 }
@@ -126,6 +136,7 @@ export function describeSpentBudget({ stepsMax, isOver }: Budget): StructuredMes
     : msg('history/step-limit', 'undecided within {stepsMax} steps', { stepsMax: groupedCount(stepsMax) });
 }
 
+/** The result of a linearizability search. `unknown` means that the budget ran out. */
 export type SearchVerdict = 'linearizable' | 'violation' | 'unknown';
 
 export interface SearchResult {

@@ -10,7 +10,9 @@ import { countText } from '../history/messages.ts';
 
 /** The outcome of checking one property of a history. */
 export interface HistoryCheck extends Property {
+  /** `unknown` means that the checker could not decide. It is not a pass. */
   readonly status: 'passed' | 'violated' | 'unknown';
+  /** What was checked, or why the checker could not decide. */
   readonly detail: StructuredMessage;
 }
 

@@ -2,7 +2,7 @@
  * Polynomial-time checks for queues, stacks, sets, counters and ids with unique values. Each returns null if
  * it cannot decide, and the generic search takes over. The tests check that both agree.
  */
-import { type Call, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
+import { type ObjectCall, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
 import {
   dataText,
   isOpen,
@@ -12,7 +12,7 @@ import {
 } from '../linearizability/model.ts';
 import { checkQueue, type QueueOperation } from './queues.ts';
 
-type FastCheck = PartitionChecker<Call, unknown, SearchResult | null>;
+type FastCheck = PartitionChecker<ObjectCall, unknown, SearchResult | null>;
 
 /** Compares plain data by value. */
 export function same(a: unknown, b: unknown): boolean {
@@ -28,7 +28,7 @@ export function listOf(value: unknown): readonly unknown[] {
 }
 
 /** `enqueue(3)`, `read() = [1, 2]` */
-export function describeCall({ f, value, key }: Call, output: unknown): string {
+export function describeCall({ f, value, key }: ObjectCall, output: unknown): string {
   const hasArgument = value !== undefined && value !== null;
   const args = [...(key === undefined ? [] : [key]), ...(hasArgument ? [dataText(value)] : [])];
   const hasResult = output !== undefined && output !== null && !same(output, value);

@@ -6,7 +6,7 @@
  * compared by value. The fast paths are in collections.ts.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
-import type { Call, ObjectOperation } from '../history/operation.ts';
+import type { ObjectCall, ObjectOperation } from '../history/operation.ts';
 import {
   type CheckOptions,
   checkAgainstModel,
@@ -30,7 +30,8 @@ import { logs } from './logs.ts';
 import { tallies } from './tallies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
-type ObjectModel<State> = Model<State, Call, unknown>;
+/** A built-in model. Its inputs have the form `{ f, value }`, as in Jepsen. */
+export type ObjectModel<State> = Model<State, ObjectCall, unknown>;
 
 const readers = new Set(['read', 'contains', 'peek', 'size']);
 
@@ -41,13 +42,13 @@ class ModelError extends Error {
 
 /** The members that all these models share. */
 const object = {
-  part: (call: Call): string => {
+  part: (call: ObjectCall): string => {
     if (typeof call.f === 'string') return call.key ?? '';
     throw new ModelError(
       `this model expected a request such as { f: 'write', value: 1 }, got ${dataText(call)}`,
     );
   },
-  writes: ({ f }: Call): boolean => !readers.has(f),
+  writes: ({ f }: ObjectCall): boolean => !readers.has(f),
   describe: describeCall,
 };
 
@@ -133,14 +134,19 @@ function isWrite(verb: unknown): boolean {
 
 // --- locks
 
-interface LockState {
+/** The state of `lockModel`. */
+export interface LockState {
+  /** The client that holds the lock, or null if the lock is free. */
   readonly holder: string | null;
+  /** The number of acquires that have not been released. */
   readonly holds: number;
-  /** The current holder's fencing token (null if not reported), and the highest token so far. */
+  /** The current holder's fencing token, or null if it was not reported. */
   readonly fence: number | null;
+  /** The highest fencing token so far. */
   readonly highest: number;
 }
 
+/** Options of `lockModel`. */
 export interface LockRules {
   /** If true, only the holder may release the lock. Default: false. */
   readonly owned?: boolean;
@@ -217,9 +223,10 @@ export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string,
 
 // --- collections
 
-type Held = readonly unknown[];
+/** The items of a queue, stack or bag. */
+export type CollectionState = readonly unknown[];
 
-function heldText(held: Held): StructuredMessage {
+function heldText(held: CollectionState): StructuredMessage {
   return held.length === 0
     ? msg('state/empty', 'it is empty')
     : msg('state/items', 'it holds {items}', { items: held.map(dataText).join(', ') });
@@ -228,7 +235,10 @@ function heldText(held: Held): StructuredMessage {
 /**
  * A generic collection. `pick` selects the index to remove. Removing from an empty collection returns null.
  */
-function collection(puts: string, pick: (held: Held, wanted: unknown) => number): ObjectModel<Held> {
+function collection(
+  puts: string,
+  pick: (held: CollectionState, wanted: unknown) => number,
+): ObjectModel<CollectionState> {
   return {
     ...object,
     initial: [],
@@ -245,15 +255,18 @@ function collection(puts: string, pick: (held: Held, wanted: unknown) => number)
 }
 
 /** `enqueue`, `dequeue`: first in, first out. */
-export const queueModel: ObjectModel<Held> = { ...collection('enqueue', () => 0), fast: fastCheckQueue };
+export const queueModel: ObjectModel<CollectionState> = {
+  ...collection('enqueue', () => 0),
+  fast: fastCheckQueue,
+};
 /** `push`, `pop`: last in, first out. */
-export const stackModel: ObjectModel<Held> = {
+export const stackModel: ObjectModel<CollectionState> = {
   ...collection('push', (held) => held.length - 1),
   fast: fastCheckStack,
 };
 
 /** `enqueue`, `dequeue`, in any order. */
-export const bagModel: ObjectModel<Held> = {
+export const bagModel: ObjectModel<CollectionState> = {
   ...collection('enqueue', (held, wanted) => held.findIndex((each) => same(each, wanted))),
   step: (held, call, output) => {
     if (call.f === 'enqueue') return [...held, call.value];
@@ -296,10 +309,13 @@ export const setModel: ObjectModel<ReadonlySet<string>> = {
 
 // --- numbers
 
+/** Options of `counterModel`. */
 export interface CounterRules {
+  /** The counter's starting value. Default: 0. */
   readonly initial?: number;
-  /** Bounds of the counter. An `add` that would exceed them returns false. Default: unbounded. */
+  /** The lower bound. An `add` that would cross it returns false. Default: unbounded. */
   readonly min?: number;
+  /** The upper bound. An `add` that would cross it returns false. Default: unbounded. */
   readonly max?: number;
 }
 

@@ -6,7 +6,7 @@
  *     client 1   add(1) |---|   add(2) |---|
  *     client 2                                 read() = #{1} |---|      <- 2 is lost if this read is last
  */
-import type { Call, ObjectOperation } from '../history/operation.ts';
+import type { ObjectCall, ObjectOperation } from '../history/operation.ts';
 import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
 import { OperationFormatter } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
@@ -319,7 +319,7 @@ export function checkWithTally(
       ? msg('history/no-common-clock', 'nothing is known of the time between processes')
       : all;
     const formatter = new OperationFormatter(
-      fullModel<null, Call, unknown>({ initial: null, step: () => null, describe }),
+      fullModel<null, ObjectCall, unknown>({ initial: null, step: () => null, describe }),
       time,
     );
     const why = 'messageId' in found ? found : found.length === 0 ? null : counted(found.length, 'violation');

@@ -11,7 +11,7 @@
  * edges: each reader has an edge to it, and it has an edge to each writer. Process and real-time order are
  * derived from the timeline instead of being stored (cycles.ts).
  */
-import { type Timeline, timelineOf, type Transaction, type Value } from '../history/operation.ts';
+import { type Timeline, timelineOf, type Transaction, type TransactionValue } from '../history/operation.ts';
 
 /** Edge kinds, as bits. */
 export const ww = 1;
@@ -40,8 +40,8 @@ export class Dependencies {
   readonly kind: number[] = [];
   /** Per edge: the key, the version read (or written first), and the version that followed. */
   readonly key: string[] = [];
-  readonly before: (Value | undefined)[] = [];
-  readonly after: (Value | undefined)[] = [];
+  readonly before: (TransactionValue | undefined)[] = [];
+  readonly after: (TransactionValue | undefined)[] = [];
 
   constructor(transactions: readonly Transaction[]) {
     this.transactions = transactions;
@@ -50,7 +50,14 @@ export class Dependencies {
     this.nodes = transactions.length;
   }
 
-  add(from: number, to: number, kind: number, key = '', before?: Value, after?: Value): void {
+  add(
+    from: number,
+    to: number,
+    kind: number,
+    key = '',
+    before?: TransactionValue,
+    after?: TransactionValue,
+  ): void {
     if (from === to) return;
     const isPresumed = [from, to].some((at) => this.transactions[at]?.outcome.status === 'unknown');
     this.from.push(from);
@@ -66,7 +73,7 @@ export class Dependencies {
     readers: readonly number[],
     writers: readonly Written[],
     key: string,
-    seen: Value | undefined,
+    seen: TransactionValue | undefined,
     how = 0,
   ): void {
     if (readers.length === 0 || writers.length === 0) return;
@@ -84,5 +91,5 @@ export class Dependencies {
 
 export interface Written {
   readonly writer: number;
-  readonly value: Value;
+  readonly value: TransactionValue;
 }

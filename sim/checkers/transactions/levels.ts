@@ -17,7 +17,7 @@
  */
 import type { HistoryCheck, TimeText } from '../linearizability/report.ts';
 import { Cycles, type Link, type Rule } from './cycles.ts';
-import type { Step, Transaction, Value } from '../history/operation.ts';
+import type { TransactionStep, Transaction, TransactionValue } from '../history/operation.ts';
 import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
 import { type KeyOrder, keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
@@ -110,6 +110,7 @@ const misreads: Readonly<Record<Misread, readonly string[]>> = {
   'lost update': ['snapshot isolation', 'repeatable read'],
 };
 
+/** A pattern of transactions that some isolation levels forbid. */
 export interface Anomaly extends StructuredMessage {
   /** The name used in the literature, such as G-single or lost update. */
   readonly name: string;
@@ -118,12 +119,14 @@ export interface Anomaly extends StructuredMessage {
   /** Positions in the input. */
   readonly transactions: readonly number[];
   /** A diagram of the cycle. Null for other anomalies. */
-  readonly picture: Picture | null;
+  readonly picture: CycleDiagram | null;
 }
 
 /** A cycle of transactions, with the edge from each to the next. */
-export interface Picture {
+export interface CycleDiagram {
+  /** The transactions, each with its name and a description of its steps. */
   readonly nodes: readonly { readonly name: string; readonly text: string }[];
+  /** The dependencies. `from` and `to` are names of nodes. */
   readonly edges: readonly {
     readonly from: string;
     readonly to: string;
@@ -132,6 +135,7 @@ export interface Picture {
   }[];
 }
 
+/** The result of `checkIsolation`. */
 export interface TransactionReport {
   /** The strongest levels with no violation found. */
   readonly holds: readonly string[];
@@ -152,6 +156,19 @@ export interface TransactionReport {
  * Finds the anomalies in a history. `keys` is the order assumed within each register (lists reveal their own
  * order). Throws HistoryFormatError if a value is written twice to a key, or if a key is used as both a list
  * and a register.
+ *
+ * @example
+ * import { calls, checkIsolation, type TransactionStep, virtualTime } from 'detcd/checkers';
+ *
+ * function transaction(client: number, steps: TransactionStep[]) {
+ *   return { client, input: { kind: 'txn' as const, steps }, output: steps, start: 0, end: 10 };
+ * }
+ * // Both transactions read the empty register and then write it: a lost update.
+ * const history = calls([
+ *   transaction(1, [{ kind: 'read', key: 'x', value: null }, { kind: 'write', key: 'x', value: 1 }]),
+ *   transaction(2, [{ kind: 'read', key: 'x', value: null }, { kind: 'write', key: 'x', value: 2 }]),
+ * ]);
+ * console.log(checkIsolation(history, virtualTime).broken);
  */
 export function checkIsolation(
   transactions: readonly Transaction[],
@@ -201,7 +218,7 @@ const isolationGuarantee = {
 interface LevelViolation extends StructuredMessage {
   readonly details: readonly StructuredMessage[];
   readonly data: unknown;
-  readonly picture?: Picture;
+  readonly picture?: CycleDiagram;
 }
 
 /**
@@ -425,7 +442,7 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
   }
   const key = graph.key[edge] as string;
   const before = graph.before[edge];
-  const after = graph.after[link.joined < 0 ? edge : link.joined] as Value;
+  const after = graph.after[link.joined < 0 ? edge : link.joined] as TransactionValue;
   const isList = stepsOf(to)
     .concat(stepsOf(from))
     .some((step) => step.key === key && step.kind === 'append');
@@ -466,15 +483,19 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
 }
 
 /** Returns the transaction's read of `key` that ends with `last`, or else its first read of the key. */
-function readOf(reader: Transaction, key: string, last: Value | undefined): Value | readonly Value[] {
+function readOf(
+  reader: Transaction,
+  key: string,
+  last: TransactionValue | undefined,
+): TransactionValue | readonly TransactionValue[] {
   const reads = stepsOf(reader).filter((step) => step.kind === 'read' && step.key === key);
   const exact = reads.find(({ value }) =>
-    Array.isArray(value) ? (value as Value[]).at(-1) === last : value === (last ?? null),
+    Array.isArray(value) ? (value as TransactionValue[]).at(-1) === last : value === (last ?? null),
   );
   return (exact ?? reads[0])?.value ?? null;
 }
 
-function stepsOf({ outcome, input }: Transaction): readonly Step[] {
+function stepsOf({ outcome, input }: Transaction): readonly TransactionStep[] {
   return outcome.status === 'ok' ? outcome.output : input.steps;
 }
 
@@ -525,7 +546,7 @@ const [lineHeight, boxWidth, gap, margin] = [18, 460, 92, 12];
  * The cycle as SVG: transactions one below the other, each with an arrow to the next, and the last with one
  * back to the first.
  */
-export function pictureSvg({ nodes, edges }: Picture): string {
+export function pictureSvg({ nodes, edges }: CycleDiagram): string {
   const escaped = (text: string): string => text.replace(/[&<>"]/g, (each) => `&#${each.charCodeAt(0)};`);
   const top = (at: number): number => margin + at * gap;
   const [boxHeight, right] = [2 * lineHeight + 8, margin + boxWidth];

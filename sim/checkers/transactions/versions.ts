@@ -14,7 +14,7 @@
  * anomalies that need no cycle: garbage, aborted and intermediate reads, among others.
  */
 import { HistoryFormatError } from '../history/file_reading.ts';
-import type { Step, Transaction, Value } from '../history/operation.ts';
+import type { TransactionStep, Transaction, TransactionValue } from '../history/operation.ts';
 import { findCycle } from './cycles.ts';
 import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -31,6 +31,12 @@ import { joined } from '../history/messages.ts';
  *   wrote.
  */
 export const keyOrders = ['none', 'wfr', 'sequential', 'linearizable'] as const;
+/**
+ * The order that `checkIsolation` assumes within each register. `none` assumes only that it starts empty.
+ * `wfr` adds that writes follow reads, `sequential` adds each process's order, and `linearizable` adds
+ * real-time order.
+ * @useDeclaredType
+ */
 export type KeyOrder = (typeof keyOrders)[number];
 
 export type Misread =
@@ -72,7 +78,7 @@ interface TransactionKeyState {
 interface Read {
   readonly reader: number;
   readonly step: number;
-  readonly value: Value | readonly Value[];
+  readonly value: TransactionValue | readonly TransactionValue[];
   /** True for an external read, one that precedes the reader's own writes to the key. */
   readonly isExternal: boolean;
   /** All that the reader wrote to the key, before and after. */
@@ -85,9 +91,9 @@ interface Read {
  */
 interface ListOrder {
   readonly key: Key;
-  readonly elements: readonly Value[];
+  readonly elements: readonly TransactionValue[];
   readonly writes: readonly (Write | null)[];
-  readonly places: ReadonlyMap<Value, number>;
+  readonly places: ReadonlyMap<TransactionValue, number>;
   /** True if every read is a prefix of the longest. */
   isOne: boolean;
 }
@@ -95,7 +101,7 @@ interface ListOrder {
 class Key {
   readonly name: string;
   isList: boolean | null = null;
-  readonly writes = new Map<Value, Write>();
+  readonly writes = new Map<TransactionValue, Write>();
   readonly reads: Read[] = [];
 
   constructor(name: string) {
@@ -159,7 +165,7 @@ export class Versions {
     const steps = isCompleted ? outcome.output : input.steps;
     const own = new Map<string, TransactionKeyState>();
     for (let step = 0; step < steps.length; step++) {
-      const each = steps[step] as Step;
+      const each = steps[step] as TransactionStep;
       const key = this.keyOf(each, transaction);
       let state = own.get(each.key);
       if (state === undefined) own.set(each.key, (state = { read: null, writes: [] }));
@@ -168,7 +174,7 @@ export class Versions {
     }
   }
 
-  private keyOf(step: Step, transaction: Transaction): Key {
+  private keyOf(step: TransactionStep, transaction: Transaction): Key {
     let key = this.keys.get(step.key);
     if (key === undefined) this.keys.set(step.key, (key = new Key(step.key)));
     // A null read fits both a list and a register.
@@ -244,7 +250,7 @@ export class Versions {
    * Returns the write of a value that was read, and marks its transaction as committed. For a garbage or
    * aborted read, reports the read that `blame` returns, and returns null.
    */
-  private writeOf(key: Key, value: Value, blame: () => Read): Write | null {
+  private writeOf(key: Key, value: TransactionValue, blame: () => Read): Write | null {
     const write = key.writes.get(value);
     if (write === undefined) {
       this.found('garbage read', () => {
@@ -284,7 +290,7 @@ export class Versions {
     return write;
   }
 
-  private checkFutureRead(key: Key, read: Read, isSeen: (value: Value) => boolean): void {
+  private checkFutureRead(key: Key, read: Read, isSeen: (value: TransactionValue) => boolean): void {
     const { reader, step } = read;
     const later = read.writes.find((write) => write.step > step && isSeen(write.value));
     if (later === undefined) return;
@@ -350,14 +356,14 @@ export class Versions {
   private orderOf(key: Key): ListOrder {
     let longest: Read | undefined;
     for (const read of key.reads) if (lengthOf(read.value) > lengthOf(longest?.value)) longest = read;
-    const elements = (longest?.value ?? []) as readonly Value[];
+    const elements = (longest?.value ?? []) as readonly TransactionValue[];
     const isBlamed = (place: number) => (): Read =>
       key.reads.find((read) => lengthOf(read.value) > place && isPrefix(read.value, elements)) as Read;
-    const places = new Map<Value, number>();
+    const places = new Map<TransactionValue, number>();
     const writes = this.writesOf(key, elements, places, isBlamed);
     const order = { key, elements, writes, places, isOne: true };
     for (const read of key.reads) {
-      let own: ReadonlyMap<Value, number> = places;
+      let own: ReadonlyMap<TransactionValue, number> = places;
       if (!isPrefix(read.value, elements)) {
         order.isOne = false;
         own = this.checkFork(key, read, longest as Read);
@@ -373,8 +379,8 @@ export class Versions {
   /** Returns the committed write of each element, or null. Fills `places` with each element's index. */
   private writesOf(
     key: Key,
-    elements: readonly Value[],
-    places: Map<Value, number>,
+    elements: readonly TransactionValue[],
+    places: Map<TransactionValue, number>,
     readerOf: (place: number) => () => Read,
   ): (Write | null)[] {
     return elements.map((value, place) => {
@@ -398,9 +404,9 @@ export class Versions {
     });
   }
 
-  private checkFork(key: Key, read: Read, longest: Read): ReadonlyMap<Value, number> {
-    const places = new Map<Value, number>();
-    this.writesOf(key, read.value as readonly Value[], places, () => () => read);
+  private checkFork(key: Key, read: Read, longest: Read): ReadonlyMap<TransactionValue, number> {
+    const places = new Map<TransactionValue, number>();
+    this.writesOf(key, read.value as readonly TransactionValue[], places, () => () => read);
     this.found('incompatible order', () => {
       const other = msg('isolation/other-read', '{reader} read it as {value}', {
         reader: this.name(longest.reader),
@@ -494,9 +500,9 @@ export class Versions {
   // --- registers
 
   private checkReads(key: Key, isConcluding: boolean): void {
-    let before: { readonly reader: number; readonly value: Value } | undefined;
+    let before: { readonly reader: number; readonly value: TransactionValue } | undefined;
     for (const read of key.reads) {
-      const value = read.value as Value;
+      const value = read.value as TransactionValue;
       if (value === null) continue;
       // The value may predate the history or come from an unrecorded client. Like Elle, do not report it.
       if (!key.writes.has(value)) {
@@ -520,7 +526,7 @@ export class Versions {
   }
 
   /** Reports a non-repeatable read: one transaction read two different versions. */
-  private foundBoth(key: Key, reader: number, first: Value, second: Value): void {
+  private foundBoth(key: Key, reader: number, first: TransactionValue, second: TransactionValue): void {
     this.found('non-repeatable read', () => [
       [reader],
       msg('isolation/non-repeatable-read', '{reader} read {key} as {first} and then as {second}', {
@@ -534,11 +540,11 @@ export class Versions {
 
   private addRegister(key: Key, isConcluding: boolean): void {
     const { graph } = this;
-    const readers = new Map<Value, number[]>();
-    const followers = new Map<Value, Written[]>();
+    const readers = new Map<TransactionValue, number[]>();
+    const followers = new Map<TransactionValue, Written[]>();
     const followed = new Set<number>();
     for (const { reader, value, writes, isExternal } of key.reads) {
-      const seen = value as Value;
+      const seen = value as TransactionValue;
       const write = key.writes.get(seen);
       if (!isExternal || (write !== undefined && graph.committed[write.writer] === 0)) continue;
       if (write !== undefined) graph.add(write.writer, reader, wr, key.name, seen);
@@ -573,8 +579,8 @@ export class Versions {
   private addConcluded(
     key: Key,
     installed: readonly Write[],
-    readers: ReadonlyMap<Value, number[]>,
-    followers: ReadonlyMap<Value, readonly Written[]>,
+    readers: ReadonlyMap<TransactionValue, number[]>,
+    followers: ReadonlyMap<TransactionValue, readonly Written[]>,
   ): void {
     const { graph } = this;
     const touches = new Map<number, Touch>();
@@ -608,10 +614,10 @@ export class Versions {
   private addAssumed(key: Key, assumed: KeyOrder): void {
     const { graph } = this;
     const installed = new Map(this.installedIn(key).map((write) => [write.value, write]));
-    const readers = new Map<Value, number[]>();
-    const met = new Map<number, Value[]>();
+    const readers = new Map<TransactionValue, number[]>();
+    const met = new Map<number, TransactionValue[]>();
     for (const { reader, value, isExternal } of key.reads) {
-      const seen = value as Value;
+      const seen = value as TransactionValue;
       // Aborted, intermediate and future reads are reported as other anomalies.
       if (!isExternal || (key.writes.has(seen) && (installed.get(seen)?.writer ?? reader) === reader))
         continue;
@@ -619,10 +625,10 @@ export class Versions {
       listIn(met, reader).push(seen);
     }
     for (const { writer, value } of installed.values()) listIn(met, writer).push(value);
-    const wrote = (at: number, value: Value): boolean => installed.get(value)?.writer === at;
+    const wrote = (at: number, value: TransactionValue): boolean => installed.get(value)?.writer === at;
     const turns = turnsOf(graph, met, wrote, assumed);
     if (this.isCyclic(key, turns, wrote, assumed)) return;
-    const successors = new Map<Value, Value[]>();
+    const successors = new Map<TransactionValue, TransactionValue[]>();
     for (const { from, to } of turns) listIn(successors, from).push(to);
     for (const [value, all] of successors) {
       const next = [...new Set(all)].flatMap((each) => installed.get(each) ?? []);
@@ -636,18 +642,18 @@ export class Versions {
   private isCyclic(
     key: Key,
     turns: readonly VersionStep[],
-    wrote: (at: number, value: Value) => boolean,
+    wrote: (at: number, value: TransactionValue) => boolean,
     assumed: KeyOrder,
   ): boolean {
     const { graph } = this;
     const any = contradictionIn(turns);
     if (any === null) return false;
     // A write without a response may have been read and then aborted, which read uncommitted allows.
-    const isSure = (value: Value): boolean =>
+    const isSure = (value: TransactionValue): boolean =>
       graph.transactions[key.writes.get(value)?.writer ?? -1]?.outcome.status !== 'unknown';
     const sure = contradictionIn(turns.filter(({ from, to }) => isSure(from) && isSure(to)));
     this.found(sure === null ? 'cyclic versions with an indeterminate write' : 'cyclic versions', () => {
-      const describeAccess = (at: number, value: Value): StructuredMessage =>
+      const describeAccess = (at: number, value: TransactionValue): StructuredMessage =>
         wrote(at, value)
           ? msg('isolation/set-value', '{writer} set it to {value}', {
               writer: this.name(at),
@@ -680,8 +686,8 @@ export class Versions {
 
 /** The version that a transaction found, and the one that it left. */
 interface Touch {
-  readonly first: Value;
-  readonly last: Value;
+  readonly first: TransactionValue;
+  readonly last: TransactionValue;
 }
 
 /**
@@ -690,9 +696,9 @@ interface Touch {
  */
 interface VersionStep {
   readonly earlier: number;
-  readonly from: Value;
+  readonly from: TransactionValue;
   readonly later: number;
-  readonly to: Value;
+  readonly to: TransactionValue;
 }
 
 /**
@@ -701,21 +707,21 @@ interface VersionStep {
  */
 function turnsOf(
   graph: Dependencies,
-  met: ReadonlyMap<number, readonly Value[]>,
-  wrote: (at: number, value: Value) => boolean,
+  met: ReadonlyMap<number, readonly TransactionValue[]>,
+  wrote: (at: number, value: TransactionValue) => boolean,
   assumed: KeyOrder,
 ): VersionStep[] {
   const turns: VersionStep[] = [];
-  const add = (earlier: number, from: Value, later: number, to: Value): void => {
+  const add = (earlier: number, from: TransactionValue, later: number, to: TransactionValue): void => {
     // Rereading a value orders nothing. Writing a value that was already observed is a contradiction.
     if (from !== to || wrote(later, to)) turns.push({ earlier, from, later, to });
   };
   const touches = new Map<number, Touch>();
   for (const [at, values] of met) {
-    const last = values.at(-1) as Value;
-    touches.set(at, { first: values[0] as Value, last });
+    const last = values.at(-1) as TransactionValue;
+    touches.set(at, { first: values[0] as TransactionValue, last });
     values.slice(0, -1).forEach((value, place) => {
-      if (assumed !== 'wfr') add(at, value, at, values[place + 1] as Value);
+      if (assumed !== 'wfr') add(at, value, at, values[place + 1] as TransactionValue);
       if (wrote(at, last)) add(at, value, at, last);
     });
   }
@@ -768,10 +774,10 @@ function versionSuccessors(
   graph: Dependencies,
   touches: ReadonlyMap<number, Touch>,
   sources: ReadonlyMap<number, readonly number[]>,
-  followers: ReadonlyMap<Value, readonly Written[]>,
-): Map<Value, Map<Value, number>> {
-  const later = new Map<Value, Map<Value, number>>();
-  const add = (value: Value, next: Value, how: number): void => {
+  followers: ReadonlyMap<TransactionValue, readonly Written[]>,
+): Map<TransactionValue, Map<TransactionValue, number>> {
+  const later = new Map<TransactionValue, Map<TransactionValue, number>>();
+  const add = (value: TransactionValue, next: TransactionValue, how: number): void => {
     if (value === next) return;
     let known = later.get(value);
     if (known === undefined) later.set(value, (known = new Map()));
@@ -803,7 +809,13 @@ const newestMax = 32;
 function inTurn(
   { transactions, timeline }: Dependencies,
   touches: ReadonlyMap<number, Touch>,
-  visit: (earlier: number, left: Value, later: number, found: Value, how: number) => void,
+  visit: (
+    earlier: number,
+    left: TransactionValue,
+    later: number,
+    found: TransactionValue,
+    how: number,
+  ) => void,
 ): void {
   const { callRank, returnRank, ranks } = timeline;
   const events = [...touches.keys()].flatMap((at) => {
@@ -816,7 +828,7 @@ function inTurn(
         ];
   });
   events.sort((a, b) => a.rank - b.rank);
-  type Left = { readonly rank: number; readonly at: number; readonly value: Value };
+  type Left = { readonly rank: number; readonly at: number; readonly value: TransactionValue };
   const ofProcess = new Map<number, Left>();
   let newest: Left[] = [];
   for (const { rank, at } of events) {
@@ -855,13 +867,16 @@ function neighbours(writes: readonly (Write | null)[]): Record<'last' | 'next', 
   return { last, next };
 }
 
-function lengthOf(value: Value | readonly Value[] | undefined): number {
+function lengthOf(value: TransactionValue | readonly TransactionValue[] | undefined): number {
   return Array.isArray(value) ? value.length : 0;
 }
 
-function isPrefix(value: Value | readonly Value[], elements: readonly Value[]): boolean {
+function isPrefix(
+  value: TransactionValue | readonly TransactionValue[],
+  elements: readonly TransactionValue[],
+): boolean {
   if (value === elements || !Array.isArray(value)) return true;
-  const list = value as readonly Value[];
+  const list = value as readonly TransactionValue[];
   for (let at = 0; at < list.length; at++) if (list[at] !== elements[at]) return false;
   return true;
 }
@@ -869,24 +884,24 @@ function isPrefix(value: Value | readonly Value[], elements: readonly Value[]): 
 /** Whether a read is consistent with its own transaction's earlier reads and writes. */
 function agrees(
   { isList }: Key,
-  value: Value | readonly Value[],
+  value: TransactionValue | readonly TransactionValue[],
   { read, writes }: TransactionKeyState,
 ): boolean {
   const own = writes.map((write) => write.value);
   if (isList !== true) return value === (own.at(-1) ?? read?.value ?? null);
-  const list = (value ?? []) as readonly Value[];
+  const list = (value ?? []) as readonly TransactionValue[];
   const known = read === null ? list.slice(0, Math.max(0, list.length - own.length)) : (read.value ?? []);
-  const expected = [...(known as readonly Value[]), ...own];
+  const expected = [...(known as readonly TransactionValue[]), ...own];
   return list.length === expected.length && isPrefix(list, expected);
 }
 
 /** Elements of a long list that are shown, at each end. */
 const shownAtEnds = 4;
 
-export function textOf(value: Value | readonly Value[]): string {
+export function textOf(value: TransactionValue | readonly TransactionValue[]): string {
   if (value === null) return 'nothing';
   if (!Array.isArray(value)) return String(value);
-  const list = value as readonly Value[];
+  const list = value as readonly TransactionValue[];
   const isLong = list.length > 2 * shownAtEnds + 2;
   const shown = isLong ? [...list.slice(0, shownAtEnds), '...', ...list.slice(-shownAtEnds)] : list;
   return `[${shown.map(String).join(' ')}]`;

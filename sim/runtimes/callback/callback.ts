@@ -38,7 +38,9 @@ export interface Machine {
   readonly number: number;
   /** The numbers of all machines that run this program. */
   readonly members: readonly number[];
+  /** The program's random stream. Use it instead of `Math.random`. */
   readonly random: RandomStream;
+  /** The machine's files. Only synced writes are certain to survive a power loss. */
   readonly disk: Files;
   /** Monotonic time on the machine's clock, which can drift or freeze. */
   readonly nowMs: () => number;
@@ -56,10 +58,13 @@ export interface Machine {
 
 /** One machine's state, as properties read it in `services.NAME`. */
 export interface NodeState<Running extends Program = Program> {
+  /** The machine's number. */
   readonly number: number;
+  /** Whether the program is running. A paused program is up. */
   readonly isUp: boolean;
   /** What the program returned at its last boot. Null while the machine is down. */
   readonly program: Running | null;
+  /** The status that the program last published. */
   readonly status: NodeStatus;
 }
 
@@ -91,7 +96,11 @@ const optionsSchema = z
  * Runs a synchronous program on several machines. Throws UsageError for an invalid option.
  *
  * @example
- * machines: { echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }) }
+ * import { callback, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }) },
+ * });
  */
 export function callback<Running extends Program>(
   program: (machine: Machine) => Running & Program,

@@ -21,9 +21,13 @@ export interface Files {
    * file, sync it and `rename` it.
    */
   readonly write: (path: string, content: Uint8Array | string) => void;
+  /** Appends to a file. The write is not durable until it is synced. */
   readonly append: (path: string, content: Uint8Array | string) => void;
+  /** Renames a file. */
   readonly rename: (from: string, to: string) => void;
+  /** Deletes a file. */
   readonly remove: (path: string) => void;
+  /** Returns the paths of all files. */
   readonly list: () => readonly string[];
   /** Makes a file's contents and directory entry durable. Calls back with null or an error code. */
   readonly sync: (path: string, then: (error: string | null) => void) => void;

@@ -40,6 +40,7 @@ export interface NodeOptions {
 
 /** A group of machines that run one Node program. */
 export interface NodeService extends Service<undefined> {
+  /** Always `node`. */
   readonly kind: 'node';
   /** `program` is the real path of the entry module. */
   readonly options: NodeOptions & { readonly program: string };
@@ -64,7 +65,11 @@ const optionsSchema = z
  * or else to the working directory. Throws UsageError if the file does not exist or an option is invalid.
  *
  * @example
- * machines: { worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }) }
+ * import { etcd, node, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { etcd: etcd(), worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }) },
+ * });
  */
 export function node(program: string, options: NodeOptions = {}): NodeService {
   checkInput(z.object({ program: z.string().min(1) }), { program }, 'node()');

@@ -58,7 +58,7 @@ import {
 } from './checkers/history/etcd_history.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../checkers/history/registers.ts';
-import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../trace/kinds.ts';
 import { Attempts, type CallProblem } from './response_invariants.ts';
 import type { World } from './world.ts';
 import { toKvOperation } from './checkers/history/register_conversion.ts';
@@ -206,7 +206,7 @@ type CallStart = Pick<RecordedCall, 'id' | 'process' | 'callNs' | 'callSequence'
  *
  * Trace texts are JSON. A string method's call appears as the script made it:
  * `{"kind":"put","key":"x","value":"1"}`. Any other request has a `description` field, followed by the
- * request in the format of history files.
+ * request in the format of history files, or by its `method` if history files do not record it.
  */
 export class CallRecorder implements ClientObserver {
   /** Whether the next call comes from a string method. */
@@ -520,7 +520,8 @@ export class CallRecorder implements ClientObserver {
 // --- trace texts
 
 function invocationJson(request: ClientRequest): Readonly<Record<string, unknown>> {
-  if (!isCheckedRequest(request)) return { description: request.kind.replaceAll('_', ' ') };
+  if (!isCheckedRequest(request))
+    return { description: request.kind.replaceAll('_', ' '), method: request.kind };
   return { description: commandText(request), ...requestJson(request) };
 }
 
@@ -577,15 +578,14 @@ function nextRevisionOf({ request, responses }: RecordedWatch): number {
 function watchJson(response: WatchResponse): object {
   const { events, compact_revision: compactRevision } = response;
   const kind = watchResponseKind(response);
-  if (kind === 'events') return { kind, events: events.map(eventText) };
+  if (kind === 'events') return { kind, events: events.map(toWatchedChange) };
   return compactRevision === 0 ? { kind } : { kind, compactRevision };
 }
 
-function eventText({ type, kv: { key, value, mod_revision } }: Event): string {
-  const name = toText(key);
+function toWatchedChange({ type, kv: { key, value, mod_revision: revision } }: Event): WatchedChange {
   return type === 'PUT'
-    ? `put ${name} = ${toText(value)} @${mod_revision}`
-    : `delete ${name} @${mod_revision}`;
+    ? { type: 'put', key: toText(key), value: toText(value), revision }
+    : { type: 'delete', key: toText(key), revision };
 }
 
 // --- string methods

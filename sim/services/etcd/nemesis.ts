@@ -3,18 +3,18 @@ import * as z from 'zod';
 import { type BugId, isBugId } from '../../../core/bugs.ts';
 import { failpointSites } from '../../../core/server/config.ts';
 import { type Script, until } from '../../world/script.ts';
-import { type VerbsOf, verbsOf } from '../../faults/fault.ts';
+import { verbsOf } from '../../faults/fault.ts';
 import { checkArguments, type MachineList, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClusterRequest } from './faults/context.ts';
-import { etcdFaults } from './faults/index.ts';
+import { type EtcdFaultMethods, etcdFaults } from './faults/index.ts';
 import type { FaultHooks } from '../../run/fault_injector.ts';
 import type { Cluster } from './cluster.ts';
 
 /**
  * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
  */
-export interface EtcdVerbs extends VerbsOf<typeof etcdFaults> {
+export interface EtcdVerbs extends EtcdFaultMethods {
   /** A member's commit index. It is 0 while the member is down, and for member 0. */
   commitIndex(member: MachineRef): number;
   /** The injected bugs that the member has from its next start on. */
@@ -42,7 +42,7 @@ export interface EtcdVerbs extends VerbsOf<typeof etcdFaults> {
 /** How long `admin` waits for the response. */
 const adminTimeoutMs = 8000;
 
-const faultVerbs = verbsOf(etcdFaults);
+const faultVerbs = verbsOf(etcdFaults) satisfies EtcdFaultMethods;
 const aSite = z.enum(failpointSites);
 const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
 

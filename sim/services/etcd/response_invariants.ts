@@ -294,7 +294,7 @@ function promotesLaggard({ member, state, config }: ResponseContext, request: Cl
 }
 
 /**
- * A stand-in request for a watch, which is rejected for the same reasons as any request that learners do not
+ * The request that represents a watch, which is rejected for the same reasons as any request that learners do not
  * serve.
  */
 export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;

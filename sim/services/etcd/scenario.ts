@@ -40,27 +40,35 @@ export interface RunFacts {
   readonly contestedTerms: number;
   /** Terms with a candidate but no leader. */
   readonly leaderlessTerms: number;
+  /** Terms in which a leader was elected. */
   readonly leaderTerms: number;
+  /** Power losses of members. */
   readonly crashes: number;
+  /** Unsynced disk sectors that power losses discarded. */
   readonly droppedSectors: number;
+  /** Files that a power loss left with only some of their unsynced writes. */
   readonly tornFiles: number;
   /** Bytes that WAL repairs truncated. */
   readonly repairedBytes: number;
+  /** Messages between members that the network lost. */
   readonly lostMessages: number;
-  /**
-   * Messages dropped by a full link queue, frames rejected as corrupt, and messages lost in the resulting
-   * connection resets.
-   */
+  /** Messages that a full link queue dropped. */
   readonly queueFullDrops: number;
+  /** Frames that were rejected as corrupt. */
   readonly corruptFrames: number;
+  /** Messages lost in the connection resets that follow corrupt frames. */
   readonly resetDrops: number;
   /** Processes that exited after SIGTERM. */
   readonly gracefulStops: number;
+  /** Client operations with an unknown outcome. */
   readonly unknownOperations: number;
+  /** Times that a leader stepped down. */
   readonly stepDowns: number;
+  /** Log entries that were overwritten by conflicting ones. */
   readonly truncatedEntries: number;
-  /** Snapshots that members saved, and snapshots that they installed from a leader. */
+  /** Snapshots that members saved. */
   readonly snapshotsSaved: number;
+  /** Snapshots that members installed from a leader. */
   readonly snapshotsInstalled: number;
   /** Starts that replaced the backend with that of a previously received snapshot. */
   readonly snapshotsFoundAtBoot: number;
@@ -68,9 +76,11 @@ export interface RunFacts {
   readonly watchesResumed: number;
   /** Hostile requests that succeeded, and those that were rejected. */
   readonly hostileDone: number;
+  /** Hostile requests that the cluster rejected. */
   readonly hostileRefused: number;
 }
 
+/** The script that each etcd client runs during the fault phase. */
 export type Workload = (client: WorkloadClient) => Script;
 
 /** The result of a client's call. */
@@ -89,6 +99,7 @@ export interface WorkloadClient {
   readonly number: number;
   /** The initial cluster size, for calls that target a specific member. */
   readonly members: number;
+  /** The client's own random stream. */
   readonly random: RandomStream;
   /** The full etcd API. Keys and values are byte strings. */
   readonly etcd: EtcdClient;
@@ -106,9 +117,11 @@ export interface WorkloadClient {
   v2Watch(member: number, request: V2WatchRequest): V2WatchStart;
   /** Records plain data for the scenario's own checks. */
   note(topic: string, data: unknown): void;
+  /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   sleep(ms: number): Script;
   /** Reads a key. The value is null if the key does not exist. */
   get(key: string): Script<CallResult<string | null>>;
+  /** Writes a string value to a key. */
   put(key: string, value: string): Script<CallResult<null>>;
   /** Deletes a key. The value is whether the key existed. */
   delete(key: string): Script<CallResult<boolean>>;

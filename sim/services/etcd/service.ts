@@ -62,7 +62,9 @@ export interface EtcdState {
 
 /** An etcd cluster in a scenario. */
 export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerbs> {
+  /** The options that were passed to `etcd`. */
   readonly options: EtcdOptions;
+  /** @internal */
   create(context: ServiceContext): EtcdInstance;
 }
 
@@ -78,7 +80,7 @@ export type EtcdNemesis = Nemesis & EtcdVerbs;
 const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a non-negative number');
 const limit = z.custom(
   (value) => value === Infinity || (Number.isInteger(value) && Number(value) >= 0),
-  'a non-negative integer',
+  'a whole number from 0',
 );
 
 const optionsSchema = z
@@ -111,7 +113,9 @@ const optionsSchema = z
  * An etcd cluster. Throws UsageError for an invalid option.
  *
  * @example
- * machines: { etcd: etcd({ members: 5, snapshotCount: 100 }) }
+ * import { etcd, scenario } from 'detcd';
+ *
+ * export default scenario({ machines: { etcd: etcd({ members: 5, snapshotCount: 100 }) } });
  */
 export function etcd(options: EtcdOptions = {}): EtcdService {
   const {

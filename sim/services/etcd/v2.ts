@@ -152,7 +152,9 @@ function viewOf(node: NodeView, listed: boolean): V2NodeView {
 export interface V2WatchRequest {
   /** An absolute path, such as `/dir/name`. */
   readonly key: string;
+  /** Whether to watch the node's descendants too (default false). */
   readonly recursive?: boolean;
+  /** Whether the watch stays open after its first event (default false). */
   readonly stream?: boolean;
   /** The index to start at. Absent or 0 means the next change. */
   readonly waitIndex?: number;

@@ -34,7 +34,9 @@ const optionsSchema = z.strictObject({ members: wholeNumber(1, membersMax).optio
  * option.
  *
  * @example
- * machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') }
+ * import { node, redis, scenario } from 'detcd';
+ *
+ * export default scenario({ machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') } });
  */
 export function redis(options: RedisOptions = {}): Service<undefined> {
   return {

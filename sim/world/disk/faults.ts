@@ -25,7 +25,9 @@ import { assert } from '../../../core/base/assert.ts';
 
 /** A sync takes the minimum plus an exponential part with the given mean. */
 export interface DiskLatency {
+  /** The minimum duration of an fsync. */
   readonly syncMinNs: number;
+  /** The mean of the exponential delay that is added to the minimum. */
   readonly syncMeanNs: number;
   /** Limits this latency to the files in this folder. Other files get the default latency. */
   readonly under?: string;
@@ -176,7 +178,10 @@ export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   wipe: 'forgets',
 };
 
-/** What can damage a copy: a disk fault, or what happens to the disk afterwards. */
+/**
+ * What can damage a copy: a disk fault, or what happens to the disk afterwards.
+ * @useDeclaredType
+ */
 export type DamageKind =
   | DiskFaultKind
   /** Flipped, misdirected or stale bytes in a file without checksums. */

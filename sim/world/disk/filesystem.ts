@@ -20,9 +20,13 @@ export type FileErrorCode =
 
 /** A failed call. */
 export class FileError extends Error {
+  /** Always `FileError`. */
   override readonly name = 'FileError';
+  /** The POSIX error code, such as `ENOENT`. */
   readonly code: FileErrorCode;
+  /** The system call that failed, such as `open`. */
   readonly syscall: string;
+  /** The path that the call was given, if any. */
   readonly path: string | undefined;
 
   constructor(code: FileErrorCode, syscall: string, path?: string) {
@@ -35,14 +39,19 @@ export class FileError extends Error {
 
 /** A file or a directory. */
 export interface FileEntry {
+  /** False for a regular file. */
   readonly isDirectory: boolean;
+  /** The size in bytes. */
   readonly size: number;
 }
 
 /** File metadata. It is stored and reported, but permissions are never enforced. */
 export interface FileAttributes {
+  /** The inode number. */
   ino: number;
+  /** The POSIX mode bits. */
   mode: number;
+  /** The time of the last modification, in milliseconds since the epoch. */
   mtimeMs: number;
 }
 
@@ -57,11 +66,17 @@ export interface LowerLayer {
 
 /** The flags of open(2). All default to false. */
 export interface OpenOptions {
+  /** Allows reads. */
   readonly read?: boolean;
+  /** Allows writes. */
   readonly write?: boolean;
+  /** Makes every write go to the end of the file (O_APPEND). */
   readonly append?: boolean;
+  /** Creates the file if it does not exist (O_CREAT). */
   readonly create?: boolean;
+  /** With `create`, fails if the file exists (O_EXCL). */
   readonly exclusive?: boolean;
+  /** Empties the file (O_TRUNC). */
   readonly truncate?: boolean;
   /** The permissions of a new file (default 0o644). */
   readonly mode?: number | undefined;
@@ -109,11 +124,16 @@ export const isWithin = (path: string, ancestor: string): boolean =>
  * One process's view of its machine's files.
  *
  * @example
- * const descriptor = host.files.open('/data/log', { write: true, create: true, append: true });
- * host.files.write(descriptor, bytes);
- * host.files.sync('/data/log', (error) => host.log(error ?? 'durable'));
+ * import type { ProcessHost } from 'detcd';
+ *
+ * export function appendDurably(host: ProcessHost, bytes: Uint8Array): void {
+ *   const descriptor = host.files.open('/data/log', { write: true, create: true, append: true });
+ *   host.files.write(descriptor, bytes);
+ *   host.files.sync('/data/log', (error) => host.log(error ?? 'durable'));
+ * }
  */
 export class FileSystem {
+  /** @internal */
   lower: LowerLayer | null = null;
   /** Called synchronously after each change that this process makes. */
   readonly watchers = new Set<(event: 'rename' | 'change', path: string) => void>();
@@ -123,6 +143,7 @@ export class FileSystem {
   private readonly openFiles = new Map<number, OpenFile>();
   private lastDescriptor = 16;
 
+  /** @internal */
   constructor(owner: FileSystemOwner) {
     this.owner = owner;
     this.disk = owner.machine.disk;
@@ -155,10 +176,12 @@ export class FileSystem {
     return entry;
   }
 
+  /** Returns the type, size and attributes of a path. Throws FileError if it does not exist. */
   stat(path: string): FileEntry & FileAttributes {
     return { ...this.require(path, 'stat'), ...this.attributesOf(path) };
   }
 
+  /** Changes the given attributes of a file or directory. */
   setAttributes(path: string, attributes: Partial<Omit<FileAttributes, 'ino'>>): void {
     this.require(path, 'access');
     Object.assign(this.attributesOf(path), attributes);
@@ -177,6 +200,7 @@ export class FileSystem {
     return [...names].sort(compareStrings);
   }
 
+  /** Creates one directory. Throws FileError if it exists or its parent does not. */
   makeDirectory(path: string): void {
     this.create(path, true, 'mkdir');
   }
@@ -189,6 +213,7 @@ export class FileSystem {
     return first;
   }
 
+  /** Deletes a file, or an empty directory if `isDirectory` is true. Throws FileError otherwise. */
   remove(path: string, isDirectory = false): void {
     const syscall = isDirectory ? 'rmdir' : 'unlink';
     this.requireRemovable(path, syscall);
@@ -197,6 +222,7 @@ export class FileSystem {
     this.notify('rename', path);
   }
 
+  /** Moves a file or directory. Throws FileError if `from` does not exist. */
   rename(from: string, to: string): void {
     const { isDirectory } = this.require(from, 'rename');
     if (from === to) return;
@@ -225,6 +251,7 @@ export class FileSystem {
     return this.lastDescriptor;
   }
 
+  /** Closes a descriptor that `open` returned. */
   close(descriptor: number): void {
     if (!this.openFiles.delete(descriptor)) throw new FileError('EBADF', 'close');
   }
@@ -266,6 +293,7 @@ export class FileSystem {
     }
   }
 
+  /** Sets a file's length to `size` bytes. */
   truncate(path: string, size: number): void {
     this.copyUp(path);
     this.disk.truncate(path.slice(1), size);

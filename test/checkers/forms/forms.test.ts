@@ -327,7 +327,7 @@ describe('histories of recipes', () => {
     [{ recipe: 'stack' }, {}, 'line 1: expected field recipe to be one of queue, priorityQueue'],
     [{ recipe: 'lock', drained: true }, {}, 'line 1: expected no field drained'],
     [{ recipe: 'barrier', count: 0 }, {}, 'line 1: expected field count to be at least 1, found'],
-    [{ recipe: 'election' }, { type: 'win', election: 'e' }, 'line 2: expected field owner to be a text'],
+    [{ recipe: 'election' }, { type: 'win', election: 'e' }, 'line 2: expected field owner to be a string'],
     [
       { recipe: 'stm' },
       { type: 'commit', revision: 3, reads: [], writes: [1] },
@@ -346,7 +346,7 @@ describe('histories of recipes', () => {
       { type: 'watch', key: '/k', call: 5, events: [{ action: 'get', node: fileOf('x', 3), at: 6 }] },
       'field events[0].action to be one of create, set, update',
     ],
-    [{ recipe: 'membership', members: [{}] }, {}, 'field members[0].id to be a text'],
+    [{ recipe: 'membership', members: [{}] }, {}, 'field members[0].id to be a string'],
     [{ recipe: 'permissions' }, { type: 'grant' }, 'field type to be one of change, attempt'],
   ])('name the invalid line and field: %j', (head, line, message) => {
     expect(() => check(head, [line])).toThrow(HistoryFormatError);

@@ -56,7 +56,7 @@ describe('histories as JSON lines', () => {
     ],
     [
       '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"ok","request":{"kind":"put","key":"a"}}',
-      'field request.value to be a text, found nothing',
+      'field request.value to be a string, found nothing',
     ],
     [
       '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"lost","request":{}}',
@@ -76,7 +76,7 @@ describe('histories as JSON lines', () => {
     ],
     [
       '{"type":"watch","id":1,"call":[1,1],"request":{"key":"a"},"responses":[{"kind":"events","revision":1,"at":[1,1],"events":[{"type":"put"}]}]}',
-      'field responses[0].events[0].key to be a text',
+      'field responses[0].events[0].key to be a string',
     ],
     [
       '{"type":"history","format":"detcd","version":9}',

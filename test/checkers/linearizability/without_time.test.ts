@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Call, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
+import type { ObjectCall, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
 import { checkAgainstModel } from '../../../sim/checkers/linearizability/check.ts';
 import { registerModel } from '../../../sim/checkers/objects/models.ts';
 import { runs } from '../../runs.ts';
@@ -32,7 +32,11 @@ it('the sequential consistency check agrees with the definition across all regis
     fc.property(processes, (all) => {
       const history = all.flatMap((steps, process): ObjectOperation[] =>
         steps.map(([name, isWrite, value], at) => {
-          const input: Call = { key: name, f: isWrite ? 'write' : 'read', value: isWrite ? value : null };
+          const input: ObjectCall = {
+            key: name,
+            f: isWrite ? 'write' : 'read',
+            value: isWrite ? value : null,
+          };
           const times = {
             callNs: 10 * process + at,
             callSequence: 0,

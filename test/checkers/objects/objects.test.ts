@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Call, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
+import type { ObjectCall, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
 import { dataText, type Model } from '../../../sim/checkers/linearizability/model.ts';
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import * as models from '../../../sim/checkers/objects/models.ts';
@@ -9,7 +9,7 @@ import { expectAgreement, type Sample, type RecordedCall } from './definition.ts
 
 const budget = { stepsMax: 200_000 };
 
-function operationsOf(history: readonly RecordedCall<Call, unknown>[]): ObjectOperation[] {
+function operationsOf(history: readonly RecordedCall<ObjectCall, unknown>[]): ObjectOperation[] {
   return history.map(({ input, output, callNs, returnNs }, at) => ({
     id: at + 1,
     process: at,
@@ -25,10 +25,10 @@ function operationsOf(history: readonly RecordedCall<Call, unknown>[]): ObjectOp
 /** A minimal reference implementation of an object: its responses and the resulting states. */
 interface Plain<State> {
   readonly initial: State;
-  readonly transitions: (state: State, call: Call) => readonly (readonly [unknown, State])[];
-  readonly calls: (draw: Draw, at: number) => Call;
+  readonly transitions: (state: State, call: ObjectCall) => readonly (readonly [unknown, State])[];
+  readonly calls: (draw: Draw, at: number) => ObjectCall;
   /** Returns a wrong response. Undefined for a call without a result, whose time is mutated instead. */
-  readonly corrupt: (draw: Draw, call: Call) => unknown;
+  readonly corrupt: (draw: Draw, call: ObjectCall) => unknown;
 }
 
 const value = (draw: Draw): number => draw(3);
@@ -37,14 +37,17 @@ const one = <State>(response: unknown, state: State): readonly (readonly [unknow
 ];
 const takesOf =
   (puts: string, takes: string) =>
-  (draw: Draw, at: number): Call =>
+  (draw: Draw, at: number): ObjectCall =>
     draw(2) === 0 ? { f: puts, value: at } : { f: takes };
-const maybe = (draw: Draw, { value: put }: Call): unknown =>
+const maybe = (draw: Draw, { value: put }: ObjectCall): unknown =>
   put !== undefined ? undefined : draw(4) === 0 ? null : draw(7);
 /** Enough higher numbers to cover every one that can be drawn. */
 const above = (last: number): number[] => Array.from({ length: 8 }, (_, n) => last + n + 1);
 const holder = (draw: Draw): string => ['a', 'b'][draw(2)] as string;
-const lockCalls = (draw: Draw): Call => ({ f: draw(2) === 0 ? 'acquire' : 'release', by: holder(draw) });
+const lockCalls = (draw: Draw): ObjectCall => ({
+  f: draw(2) === 0 ? 'acquire' : 'release',
+  by: holder(draw),
+});
 
 type AnyPlain = Plain<unknown>;
 
@@ -92,7 +95,7 @@ const plain: Readonly<Record<string, AnyPlain>> = {
     calls: (draw) =>
       [{ f: 'read' }, { f: 'write', value: value(draw) }, { f: 'cas', value: [value(draw), value(draw)] }][
         draw(3)
-      ] as Call,
+      ] as ObjectCall,
     corrupt: (draw, { f }) =>
       f === 'write' ? undefined : f === 'cas' ? draw(2) === 0 : [null, 0, 1, 2][draw(4)],
   }),
@@ -208,7 +211,7 @@ const plain: Readonly<Record<string, AnyPlain>> = {
   }),
 };
 
-const checked: Readonly<Record<string, Model<never, Call, unknown>>> = {
+const checked: Readonly<Record<string, Model<never, ObjectCall, unknown>>> = {
   registerModel: models.registerModel(),
   mutex: models.lockModel(),
   ownedMutex: models.lockModel({ owned: true }),
@@ -234,11 +237,11 @@ const checked: Readonly<Record<string, Model<never, Call, unknown>>> = {
 describe('the search and the fast paths agree with the definition on small histories', () => {
   it.each(Object.keys(plain))('%s', (name) => {
     const { initial, transitions, calls, corrupt } = plain[name] as AnyPlain;
-    const model = checked[name] as Model<never, Call, unknown>;
+    const model = checked[name] as Model<never, ObjectCall, unknown>;
     // The definition tries eight ids for each lost response, so 100,000 histories would take over a minute.
     const histories = runs(200, name === 'growingIdsModel' ? 30_000 : 100_000);
     const search = searchByModel(model);
-    const sample: Sample<unknown, Call, unknown> = {
+    const sample: Sample<unknown, ObjectCall, unknown> = {
       initial,
       transitions,
       inputs: (draw, at) => calls(draw, at),

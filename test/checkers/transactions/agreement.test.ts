@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Step, Transaction } from '../../../sim/checkers/history/operation.ts';
+import type { TransactionStep, Transaction } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { isBroken, checkIsolation, levelNames } from '../../../sim/checkers/transactions/levels.ts';
 import { keyOrders } from '../../../sim/checkers/transactions/versions.ts';
@@ -107,7 +107,7 @@ describe('isolation levels', () => {
         const history = draw(2) === 0 ? recorded : withAnomaly(recorded, draw);
         const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
         // The definition cannot place values that were never written.
-        const isKnown = ({ key, value }: Step): boolean =>
+        const isKnown = ({ key, value }: TransactionStep): boolean =>
           value === null || written.some((each) => each.key === key && each.value === value);
         if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown)))
           continue;

@@ -7,7 +7,11 @@ import {
   checkParsedHistory,
   parseRecorded,
 } from '../../../sim/api/history_file.ts';
-import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
+import type {
+  TransactionStep,
+  Transaction,
+  TransactionValue,
+} from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { checkIsolation, pictureSvg } from '../../../sim/checkers/transactions/levels.ts';
 import { drawFrom } from '../linearizability/histories.ts';
@@ -242,7 +246,10 @@ type Name = 'garbage read' | 'duplicate elements' | 'incompatible order' | 'G1a'
 /** Mutates the first read that returned at least two elements. */
 const reading =
   (
-    change: (seen: readonly Value[], steps: readonly Step[]) => readonly Value[],
+    change: (
+      seen: readonly TransactionValue[],
+      steps: readonly TransactionStep[],
+    ) => readonly TransactionValue[],
   ): Mutant<readonly Transaction[]> =>
   (history, pick) => {
     const places = history.flatMap(({ outcome }, at) =>
@@ -257,7 +264,9 @@ const reading =
     return history.map((each, at) => {
       if (at !== place.at || each.outcome.status !== 'ok') return each;
       const output = each.outcome.output.map((step, own, all) =>
-        own === place.step ? ({ ...step, value: change(step.value as readonly Value[], all) } as Step) : step,
+        own === place.step
+          ? ({ ...step, value: change(step.value as readonly TransactionValue[], all) } as TransactionStep)
+          : step,
       );
       return { ...each, outcome: { status: 'ok', output } };
     });
@@ -271,7 +280,7 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
   check: (history) => checkIsolation(history, lineOfLog).anomalies.map(({ name }) => name as Name),
   mutants: {
     'garbage read': [reading((seen) => [...seen, 'x'])],
-    'duplicate elements': [reading((seen) => [...seen, seen[0] as Value])],
+    'duplicate elements': [reading((seen) => [...seen, seen[0] as TransactionValue])],
     'incompatible order': [
       // Another read must still show the original order.
       (history, pick) => {
@@ -289,7 +298,7 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
         if (outcome?.status !== 'ok') return null;
         const write = outcome.output.find(({ kind }) => kind === 'append');
         if (write === undefined) return null;
-        const output: Step[] = [...outcome.output, { kind: 'read', key: write.key, value: [] }];
+        const output: TransactionStep[] = [...outcome.output, { kind: 'read', key: write.key, value: [] }];
         return history.map((each, own) =>
           own === at ? { ...each, outcome: { status: 'ok', output } } : each,
         );
@@ -303,7 +312,7 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
                 kind === 'read' && Array.isArray(value) ? value : [],
               )
             : [],
-        ) as Value[];
+        ) as TransactionValue[];
         const value = seen[pick % seen.length];
         const at = history.findIndex(({ input }) =>
           input.steps.some((step) => step.kind === 'append' && step.value === value),

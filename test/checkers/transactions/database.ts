@@ -6,7 +6,11 @@
  * the last. A writer locks the key until it ends. A transaction fails if it finds a key locked or would
  * violate the level. With `isStale`, snapshots are a few commits too old.
  */
-import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
+import type {
+  TransactionStep,
+  Transaction,
+  TransactionValue,
+} from '../../../sim/checkers/history/operation.ts';
 import type { Draw } from '../linearizability/histories.ts';
 
 export const isolations = [
@@ -31,7 +35,7 @@ export interface DatabaseShape {
 
 interface Stored {
   readonly name: string;
-  readonly values: Value[];
+  readonly values: TransactionValue[];
   readonly commits: number[];
   holder: Running | null;
 }
@@ -40,9 +44,9 @@ interface Running {
   readonly at: number;
   readonly call: number;
   readonly snapshot: number;
-  readonly steps: Step[];
+  readonly steps: TransactionStep[];
   left: number;
-  readonly own: Map<Stored, Value[]>;
+  readonly own: Map<Stored, TransactionValue[]>;
   readonly seen: Set<Stored>;
 }
 
@@ -56,7 +60,7 @@ export function recordTransactions(shape: DatabaseShape, draw: Draw): Transactio
   const create = (): Stored => ({ name: `k${names++}`, values: [], commits: [], holder: null });
   const stored = Array.from({ length: keys }, create);
 
-  const shown = (key: Stored, own: Running): Value[] => {
+  const shown = (key: Stored, own: Running): TransactionValue[] => {
     let length = key.values.length;
     if (isSnapshot) while (length > 0 && (key.commits[length - 1] as number) > own.snapshot) length--;
     const dirty =
@@ -136,13 +140,13 @@ export function recordTransactions(shape: DatabaseShape, draw: Draw): Transactio
 
 /** Formats a history as Jepsen does, with one map per call and per response. */
 export function asEdn(history: readonly Transaction[]): string {
-  const shown = (value: Value | readonly Value[]): string =>
+  const shown = (value: TransactionValue | readonly TransactionValue[]): string =>
     value === null ? 'nil' : Array.isArray(value) ? `[${value.join(' ')}]` : String(value);
   const verbs = { append: ':append', write: ':w', read: ':r' };
   const event = (
     { process }: Transaction,
     type: string,
-    steps: readonly Step[],
+    steps: readonly TransactionStep[],
     isResponse: boolean,
   ): string => {
     const all = steps.map(({ kind, key, value }) => {

@@ -3,7 +3,11 @@
  * order per key, plus one choice of which transactions without a response committed. A level holds if some
  * world has none of its forbidden cycles.
  */
-import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
+import type {
+  TransactionStep,
+  Transaction,
+  TransactionValue,
+} from '../../../sim/checkers/history/operation.ts';
 import type { KeyOrder } from '../../../sim/checkers/transactions/versions.ts';
 
 const [ww, wr, rw, order] = [1, 2, 4, 8];
@@ -67,14 +71,14 @@ function* choices(transactions: readonly Transaction[]): Generator<boolean[]> {
   }
 }
 
-const stepsOf = ({ outcome, input }: Transaction): readonly Step[] =>
+const stepsOf = ({ outcome, input }: Transaction): readonly TransactionStep[] =>
   outcome.status === 'ok' ? outcome.output : input.steps;
 
 interface Read {
   readonly at: number;
   readonly step: number;
   readonly key: string;
-  readonly value: Value | readonly Value[];
+  readonly value: TransactionValue | readonly TransactionValue[];
   /** True if no write of the same transaction to the key precedes it. */
   readonly isOutside: boolean;
 }
@@ -90,10 +94,14 @@ function readsOf(transactions: readonly Transaction[]): Read[] {
   });
 }
 
-const listOf = (value: Value | readonly Value[]): readonly Value[] =>
-  Array.isArray(value) ? (value as readonly Value[]) : value === null ? [] : [value as Value];
+const listOf = (value: TransactionValue | readonly TransactionValue[]): readonly TransactionValue[] =>
+  Array.isArray(value)
+    ? (value as readonly TransactionValue[])
+    : value === null
+      ? []
+      : [value as TransactionValue];
 
-const isBeginning = (a: readonly Value[], b: readonly Value[]): boolean =>
+const isBeginning = (a: readonly TransactionValue[], b: readonly TransactionValue[]): boolean =>
   a.every((each, at) => each === b[at]);
 
 /** The rank of the weakest level that single reads violate. */
@@ -128,9 +136,9 @@ function misreadRank(transactions: readonly Transaction[], committed: readonly b
 }
 
 /** Whether a read is inconsistent with its own transaction's earlier reads and writes. */
-function isInternal(steps: readonly Step[], { step, key, value }: Read): boolean {
-  let known: readonly Value[] | null = null;
-  const own: Value[] = [];
+function isInternal(steps: readonly TransactionStep[], { step, key, value }: Read): boolean {
+  let known: readonly TransactionValue[] | null = null;
+  const own: TransactionValue[] = [];
   const isList = Array.isArray(value);
   for (const each of steps.slice(0, step)) {
     if (each.key !== key) continue;
@@ -147,7 +155,7 @@ function isInternal(steps: readonly Step[], { step, key, value }: Read): boolean
 /** One installed version of a key. */
 interface Version {
   readonly writer: number;
-  readonly value: Value;
+  readonly value: TransactionValue;
 }
 
 type Versions = ReadonlyMap<string, readonly Version[]>;
@@ -199,7 +207,7 @@ function keeps(
   const values = [null, ...all.map(({ value }) => value)];
   const reads = readsOf(transactions)
     .filter((read) => read.key === key && read.isOutside)
-    .map(({ at, step, value }) => ({ at, step, place: values.indexOf(value as Value) }))
+    .map(({ at, step, value }) => ({ at, step, place: values.indexOf(value as TransactionValue) }))
     .filter(({ at, place }) => place >= 0 && all[place - 1]?.writer !== at);
   const met = [...reads, ...all.map(({ writer }, at) => ({ at: writer, step: Infinity, place: at + 1 }))];
   return met.every((a) =>

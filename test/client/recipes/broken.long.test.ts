@@ -10,7 +10,7 @@ import {
   type Configuration,
   Follower,
   type SelfMetadata,
-  type Step,
+  type FollowerUpdate,
 } from '../../../core/client/recipes/follow.ts';
 import { joinWaitQueue, type Ownership } from '../../../core/client/recipes/lock.ts';
 import type { MirrorEnds } from '../../../core/client/recipes/mirror.ts';
@@ -295,7 +295,7 @@ class TornMetadata {
     return this.data.snapshots;
   }
 
-  *next(timeoutMs: number): Task<Step | null> {
+  *next(timeoutMs: number): Task<FollowerUpdate | null> {
     const step = yield* this.mapping.next(timeoutMs);
     return (yield* this.data.next(100)) ?? step;
   }
@@ -316,7 +316,7 @@ class CarelessMirror {
     this.ends = ends;
   }
 
-  *next(timeoutMs: number): Task<RecipeResult<Step | null>> {
+  *next(timeoutMs: number): Task<RecipeResult<FollowerUpdate | null>> {
     const { source, destination, positionKey } = this.ends;
     this.follower ??= new Follower(source, this.ends.sourcePrefix);
     const step = yield* this.follower.next(timeoutMs);

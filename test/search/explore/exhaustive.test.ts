@@ -30,9 +30,9 @@ const start = worlds.first;
 /** n(one) wins term 2 with the vote of n(two). */
 const election = (one: number, two: number): string[] => [
   `n${one} campaigns`,
-  `the disk of n${one} has what was written`,
+  `the disk of n${one} completes its sync`,
   `MsgVote of term 2 from n${one} arrives at n${two}`,
-  `the disk of n${two} has what was written`,
+  `the disk of n${two} completes its sync`,
   `MsgVoteResp of term 2 from n${two} arrives at n${one}`,
 ];
 
@@ -42,9 +42,9 @@ describe('the bounded model', () => {
     expect(led.members[0]?.node.raw.role).toBe('leader');
     const done = follow(
       led,
-      'the disk of n1 has what was written',
+      'the disk of n1 completes its sync',
       'MsgApp of term 2 from n1 arrives at n2',
-      'the disk of n2 has what was written',
+      'the disk of n2 completes its sync',
       'MsgAppResp of term 2 from n2 arrives at n1',
     );
     expect(done.past.committed).toEqual([{ entry: '2', inTerm: 2 }]);
@@ -54,10 +54,10 @@ describe('the bounded model', () => {
   it('sends a vote only after it is synced, and loses an unsynced vote in a crash', () => {
     const requested = follow(start, ...election(1, 2).slice(0, 3));
     expect(requested.network.map(({ arrival }) => arrival.at)).toEqual([2]);
-    const synced = follow(requested, 'the disk of n2 has what was written');
+    const synced = follow(requested, 'the disk of n2 completes its sync');
     expect(synced.network.map(({ arrival }) => arrival.at)).toEqual([2, 0]);
-    expect(follow(requested, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(0);
-    expect(follow(synced, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(1);
+    expect(follow(requested, 'n2 loses power and restarts').members[1]?.node.raw.vote).toBe(0);
+    expect(follow(synced, 'n2 loses power and restarts').members[1]?.node.raw.vote).toBe(1);
   });
 
   it('lets a candidate of an earlier term win late, without what a later term has committed', () => {
@@ -66,12 +66,12 @@ describe('the bounded model', () => {
       ...election(1, 2).slice(0, 4),
       'n2 campaigns',
       'MsgVote of term 3 from n2 arrives at n3',
-      'the disk of n2 has what was written',
-      'the disk of n3 has what was written',
+      'the disk of n2 completes its sync',
+      'the disk of n3 completes its sync',
       'MsgVoteResp of term 3 from n3 arrives at n2',
       'MsgApp of term 3 from n2 arrives at n3',
-      'the disk of n2 has what was written',
-      'the disk of n3 has what was written',
+      'the disk of n2 completes its sync',
+      'the disk of n3 completes its sync',
       'MsgAppResp of term 3 from n3 arrives at n2',
       'MsgVoteResp of term 2 from n2 arrives at n1',
     );

@@ -101,10 +101,7 @@ describe('a fault schedule', () => {
       { ...at, kind: 'call', client: 1, request: { kind: 'watch', key: 'a', via: 1 } },
       'unknown field `request.via`',
     ],
-    [
-      { ...at, kind: 'call', client: 1, request: { kind: 'watch', key: '' } },
-      'a watch whose key is not empty',
-    ],
+    [{ ...at, kind: 'call', client: 1, request: { kind: 'watch', key: '' } }, 'a watch with a non-empty key'],
     [
       { ...at, kind: 'switchBug', member: 1, bug: 'dust', on: true },
       'the id of an injected bug, found "dust"',

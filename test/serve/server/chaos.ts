@@ -57,7 +57,7 @@ export async function survives(
     const lost = load.acknowledged.filter((key) => !found.has(key));
     if (lost.length > 0) throw new Error(`acknowledged and lost: ${lost.join(', ')}`);
     const verdict = check(load.lines);
-    if (!verdict.startsWith('LINEARIZABLE ')) throw new Error(verdict);
+    if (!verdict.startsWith('PASSED ')) throw new Error(verdict);
     await cluster.agreedHash();
     return { faults, succeeded: load.succeeded };
   });

@@ -13,9 +13,9 @@ import { liveStart } from '../../../viz/live/live_start.ts';
 import { newsAt, restNs } from '../../../viz/panels/stage.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
-import { madeRuns } from './made_runs.ts';
-import { general, type Sentences, sentences } from './sentences.ts';
-import { Witness } from './witness.ts';
+import { simulateRuns } from './simulate_runs.ts';
+import { general, type StatementChecks, statementChecks } from './statement_checks.ts';
+import { RunQuery } from './run_query.ts';
 
 /** Extracts the numbers and machine names. */
 const factsIn = (text: string): Set<string> => new Set(text.match(/[nc]?\d+(?:[.,]\d+)*/g));
@@ -28,8 +28,8 @@ const numerals = { two: '两二', three: '三', four: '四', five: '五', ten: '
  * Checks that each Chinese sentence has the same numbers and names as the English one, including spelled-out
  * numbers.
  */
-function checkChinese(words: LessonText, scene: Scene): void {
-  const [english, chinese] = [renderText(words, scene), inChinese(() => renderText(words, scene))];
+function checkChinese(text: LessonText, scene: Scene): void {
+  const [english, chinese] = [renderText(text, scene), inChinese(() => renderText(text, scene))];
   // Skip text that is not fully translated. `npm run translations` lists it.
   if (chinese === english || hasEnglish(chinese)) return;
   expect.soft(sentencesOf(chinese).map(factsIn), chinese).toEqual(sentencesOf(english).map(factsIn));
@@ -44,22 +44,22 @@ function checkChinese(words: LessonText, scene: Scene): void {
 }
 
 /**
- * Checks that the statements match the entries of sentences.ts one to one, and that each entry's conditions
- * hold.
+ * Checks that the statements match the entries of statement_checks.ts one to one, and that each entry's
+ * conditions hold.
  */
-function checkSentences(texts: readonly LessonText[], known: Sentences, scene: Scene): void {
+function checkStatements(texts: readonly LessonText[], known: StatementChecks, scene: Scene): void {
   const entries = Object.entries(known).map(([template, check]) => {
     const pattern = template.replaceAll(/[.*+?^$()|[\]\\]/g, '\\$&').replaceAll('{}', '(.+?)');
     return { template, check, pattern: new RegExp(`^${pattern}$`) };
   });
-  const rendered = texts.flatMap((words) => sentencesOf(renderText(words, scene)));
+  const rendered = texts.flatMap((text) => sentencesOf(renderText(text, scene)));
   for (const sentence of rendered) {
     const entry = entries[0];
     const values = entry?.pattern.exec(sentence)?.slice(1);
     if (entry === undefined || values === undefined) {
       if (sentence.endsWith('?')) continue;
       throw new Error(
-        `sentences.ts needs a check or \`general\` for "${sentence}"; its next entry is "${entry?.template}"`,
+        `statement_checks.ts needs a check or \`general\` for "${sentence}"; its next entry is "${entry?.template}"`,
       );
     }
     entries.shift();
@@ -68,7 +68,7 @@ function checkSentences(texts: readonly LessonText[], known: Sentences, scene: S
       .soft(check === general ? 0 : check.length - 1, `number of checked values in: ${sentence}`)
       .toBe(values.length);
     if (check === general) continue;
-    const conditions = [check(new Witness(scene), ...values)].flat();
+    const conditions = [check(new RunQuery(scene), ...values)].flat();
     expect
       .soft(conditions.length > 0 && conditions.every(Boolean), `${sentence} [${conditions.join()}]`)
       .toBe(true);
@@ -83,9 +83,9 @@ function checkSentences(texts: readonly LessonText[], known: Sentences, scene: S
 
 /** Simulates a lesson's runs and checks every sentence against them, in both languages. */
 export function checkLesson(lesson: Lesson): void {
-  const runs = madeRuns(lesson);
+  const runs = simulateRuns(lesson);
   const scenes = resolveScenes(lesson, runs);
-  const known = sentences[lesson.id] ?? [];
+  const known = statementChecks[lesson.id] ?? [];
   scenes.forEach((scene, at) => {
     const step = lesson.steps[at];
     if (step === undefined) throw new Error('a scene without a step');
@@ -99,23 +99,22 @@ export function checkLesson(lesson: Lesson): void {
       step.question.prompt,
       ...step.question.choices,
     ];
-    for (const words of texts)
-      expect(renderText(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
-    for (const words of [...texts, step.title, step.assert.claim]) checkChinese(words, scene);
-    checkSentences([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
+    for (const text of texts) expect(renderText(text, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
+    for (const text of [...texts, step.title, step.assert.claim]) checkChinese(text, scene);
+    checkStatements([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
     expect(
       inChinese(() => step.assert.holds(scene)),
       step.title,
     ).toBe(true);
-    const choices = inChinese(() => step.question.choices.map((words) => renderText(words, scene)));
+    const choices = inChinese(() => step.question.choices.map((text) => renderText(text, scene)));
     expect(new Set(choices).size, step.title).toBe(choices.length);
   });
   checkChinese(lesson.end, scenes.at(-1) as Scene);
-  checkSentences([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
+  checkStatements([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
 }
 
 /** Stop words, which give no hint. */
-const small = new Set(
+const stopWords = new Set(
   'election that then them they there their this what when with have does from will were'.split(' '),
 );
 
@@ -127,7 +126,7 @@ const stemsOf = (texts: readonly string[]): string[] =>
       .toLowerCase()
       .match(/[a-z-]{4,}/g) ?? []
   )
-    .filter((word) => !small.has(word))
+    .filter((word) => !stopWords.has(word))
     .map((word) => word.slice(0, 4));
 
 /**
@@ -136,11 +135,11 @@ const stemsOf = (texts: readonly string[]): string[] =>
  */
 export function checkNoHints(lesson: Lesson): void {
   const seen: string[] = [];
-  resolveScenes(lesson, madeRuns(lesson)).forEach((scene, at) => {
+  resolveScenes(lesson, simulateRuns(lesson)).forEach((scene, at) => {
     const step = lesson.steps[at] as LessonStep;
-    const { prompt: ask, choices, right } = step.question;
-    const rendered = (all: readonly LessonText[]): string[] => all.map((words) => renderText(words, scene));
-    seen.push(...rendered([step.text, ask]));
+    const { prompt, choices, right } = step.question;
+    const rendered = (all: readonly LessonText[]): string[] => all.map((text) => renderText(text, scene));
+    seen.push(...rendered([step.text, prompt]));
     const [choice = '', answer = ''] = rendered([choices[right] ?? '', step.answer]);
     // From the explanation, consider only hyphenated terms such as "pre-vote".
     const terms = answer.match(/\w+-\w+/g) ?? [];
@@ -151,7 +150,7 @@ export function checkNoHints(lesson: Lesson): void {
     const hints = [lesson.title, step.title, step.waits, runName, news].filter((text) =>
       stemsOf([text]).some((stem) => secret.has(stem)),
     );
-    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ label: words }) => words);
+    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ label }) => label);
     expect.soft(found, step.title).not.toContain(news);
     expect.soft(news, step.title).not.toContain('unsynced');
     expect.soft(hints, `${step.title}: ${choice}`).toEqual([]);
@@ -161,7 +160,7 @@ export function checkNoHints(lesson: Lesson): void {
 
 /** Checks that each of a lesson's runs can continue live from exactly where the lesson ends. */
 export function checkEnd(lesson: Lesson): void {
-  const runs = madeRuns(lesson);
+  const runs = simulateRuns(lesson);
   const ends = endsOf(lesson, runs, resolveScenes(lesson, runs));
   lesson.runs.forEach((run, at) => {
     const start = liveStart(new URL(`http://page/${runAddress(run, ends[at] ?? 0)}`));

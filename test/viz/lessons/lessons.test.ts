@@ -21,7 +21,7 @@ import { newsAt } from '../../../viz/panels/stage.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
-import { madeRuns } from './made_runs.ts';
+import { simulateRuns } from './simulate_runs.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
@@ -66,9 +66,9 @@ describe('lessons', () => {
   });
 
   const textOf = (lesson: Lesson): string =>
-    resolveScenes(lesson, madeRuns(lesson))
+    resolveScenes(lesson, simulateRuns(lesson))
       .flatMap((scene, at) =>
-        [lesson.steps[at]?.text, lesson.steps[at]?.answer].map((words) => renderText(words ?? '', scene)),
+        [lesson.steps[at]?.text, lesson.steps[at]?.answer].map((text) => renderText(text ?? '', scene)),
       )
       .join(' ');
 
@@ -78,7 +78,7 @@ describe('lessons', () => {
       machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
     });
     expect(textOf(snapshotInstall)).toMatch(
-      /entry 42\..*more than 20 .* at 63: the entries up to 58 are gone.*begins at 80\./,
+      /entry 42\..*more than 20 .* at 63: the entries up to 58 are then discarded.*begins at 80\./,
     );
   });
 
@@ -89,11 +89,11 @@ describe('lessons', () => {
   });
 
   it('throw an error that names the step if they do not match their run', () => {
-    const runs = madeRuns(election);
+    const runs = simulateRuns(election);
     const [first] = election.steps;
     if (first === undefined) throw new Error('no step');
-    const inVain = { ...election, steps: [{ ...first, when: () => -1, waits: 'rain' }] };
-    expect(() => resolveScenes(inVain, runs)).toThrow(
+    const neverOccurs = { ...election, steps: [{ ...first, when: () => -1, waits: 'rain' }] };
+    expect(() => resolveScenes(neverOccurs, runs)).toThrow(
       new LessonError(`lesson election, "${first.title}": the awaited event never occurs: rain`),
     );
     const unanswered = { ...election, steps: [{ ...first, reveal: () => -1 }] };
@@ -104,7 +104,7 @@ describe('lessons', () => {
   });
 
   it('search from the event that the previous step revealed', () => {
-    const runs = madeRuns(election);
+    const runs = simulateRuns(election);
     const [first, second] = resolveScenes(election, runs);
     expect(second?.at).toBeGreaterThan(first?.shown ?? Infinity);
     const [step] = election.steps;
@@ -130,12 +130,12 @@ describe('the lessons from zero', () => {
   const read = (): string =>
     fromZero
       .flatMap((lesson) => [
-        ...resolveScenes(lesson, madeRuns(lesson)).flatMap((scene, at) => {
+        ...resolveScenes(lesson, simulateRuns(lesson)).flatMap((scene, at) => {
           const { text, question, answer, assert } = lesson.steps[at] as (typeof lesson.steps)[number];
           const news = (event: number): string =>
             newsAt(scene.run, scene.run.trace.timesNs[event] as number, lesson.plain ?? null);
           const texts = [text, news(scene.at), question.prompt, ...question.choices, answer, assert.claim];
-          return [...texts.map((words) => renderText(words, scene)), news(scene.shown)];
+          return [...texts.map((text) => renderText(text, scene)), news(scene.shown)];
         }),
         translated(lesson.end),
       ])

@@ -63,10 +63,6 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
   line: ({ client: number, takeEveryMs }) =>
     `slowClient(${number}, ${takeEveryMs === 0 ? 'false' : `{ takeEveryMs: ${takeEveryMs} }`})`,
   verbs: {
-    /**
-     * Makes a client stop reading its watch streams (`true`) or read one response every `takeEveryMs`, so
-     * that its member must buffer events. `false` restores normal reading.
-     */
     slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
       checkInput(slowness, slow, 'slowClient');
       const takeEveryMs = slow === false ? 0 : slow === true ? neverMs : slow.takeEveryMs;
@@ -132,6 +128,7 @@ const calls = {
 
 type CallKind = keyof typeof calls;
 
+/** A request that the nemesis can make a client send with `call`. */
 export type ClientCall = { [Kind in CallKind]: ActionOf<Kind, (typeof calls)[Kind]> }[CallKind];
 
 /** A call as a script writes it: `via` may be a name. */
@@ -266,10 +263,6 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
   shrink: (action) => simplerCalls(action.request).map((request) => ({ ...action, request })),
   line: (action, literal) => `call(${action.client}, ${literal(action.request)})`,
   verbs: {
-    /**
-     * Makes a client send an extra request, concurrently with its script. Returns false if the call does not
-     * apply right now.
-     */
     call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
       return this.inject({ kind: 'call', client, request });
     },
@@ -321,10 +314,6 @@ const hostile = etcdFault('hostile', {
   line: ({ client, first, count, asAdmin }, literal) =>
     `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
   verbs: {
-    /**
-     * Makes a client send `count` fuzzed requests. `first` is the number of the first request (default:
-     * random).
-     */
     sendHostile(
       this: VerbHost,
       client: MachineRef,
@@ -382,9 +371,6 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
   repairs: (action) => !action.deaf,
   line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
   verbs: {
-    /**
-     * Makes a client keep sending requests while it ignores all responses. `false` restores normal behaviour.
-     */
     deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
       this.inject({ kind: 'deafClient', client, deaf });
     },
@@ -405,10 +391,6 @@ const vanish = etcdFault('vanish', { client: aClient })({
   },
   line: (action) => `vanish(${action.client})`,
   verbs: {
-    /**
-     * Kills a client's process and its script. Returns false if the client has no pending call, in which case
-     * you can try again later.
-     */
     vanish(this: VerbHost, client: MachineRef): boolean {
       return this.inject({ kind: 'vanish', client });
     },

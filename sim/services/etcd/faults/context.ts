@@ -59,4 +59,5 @@ export interface Forgery {
   readonly percent: number;
 }
 
+/** A membership change or leadership transfer that the nemesis can request with `admin`. */
 export type ClusterRequest = 'addMember' | 'addLearner' | 'removeMember' | 'promoteMember' | 'moveLeader';

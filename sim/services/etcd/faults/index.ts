@@ -4,6 +4,9 @@ import { clientFaults } from './client.ts';
 import { memberFaults } from './member.ts';
 import { messageFaults } from './messages.ts';
 
+// Importing this type from here also loads the `KnownFaults` augmentation below into the public declarations.
+export type { EtcdFaultMethods } from './methods.ts';
+
 /** etcd's fault types, in the order in which they are healed. */
 export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults] as const;
 

@@ -44,10 +44,6 @@ const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), sk
   shrink: (action) => (action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
   line: (action, literal) => `failpoint(${action.member}, ${literal(action.site)}, ${action.skip})`,
   verbs: {
-    /**
-     * Arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes.
-     * `failpointSites` lists the sites.
-     */
     failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0): boolean {
       return this.inject({ kind: 'failpoint', member, site, skip });
     },
@@ -143,10 +139,6 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
   shrink: (action) => (action.count > 1 ? [{ ...action, count: Math.floor(action.count / 2) }] : []),
   line: ({ member, count }) => `flood(${member}, ${count})`,
   verbs: {
-    /**
-     * Sends the member `count` no-op requests that go through the log. Returns false if it does not accept
-     * requests now.
-     */
     flood(this: VerbHost, member: MachineRef, count: number): boolean {
       return this.inject({ kind: 'flood', member, count });
     },
@@ -205,10 +197,6 @@ const atlas = etcdFault('atlas', { mode: z.enum(['recoverable', 'unrestricted'])
         ),
   line: (action) => (action.mode === 'unrestricted' ? 'unrestricted()' : null),
   verbs: {
-    /**
-     * Allows any disk fault from now on, including unrecoverable ones. Safety is checked for as long as Raft
-     * still guarantees it.
-     */
     unrestricted(this: VerbHost): void {
       this.inject({ kind: 'atlas', mode: 'unrestricted' });
     },

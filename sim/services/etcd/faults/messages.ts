@@ -52,7 +52,6 @@ const repeat = etcdFault('repeat', {
   line: (action, literal) =>
     `repeat(${literal(action.from)}, ${literal(action.to)}, ${literal(action.type)}, ${action.last})`,
   verbs: {
-    /** Immediately delivers the last messages of a type on these links again (up to 8 per link). */
     repeat(this: VerbHost, from: MachineList, to: MachineList, type: MessageTypeName, last = 1): void {
       this.inject({ kind: 'repeat', from, to, type, last });
     },
@@ -117,10 +116,6 @@ const forge = etcdFault('forge', {
   line: ({ from, to, type, last, reaches, percent: share }, literal) =>
     `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
   verbs: {
-    /**
-     * Replays the last messages that `from` sent to `to`, optionally truncated or redirected to another
-     * member.
-     */
     forge(
       this: VerbHost,
       from: MachineRef,

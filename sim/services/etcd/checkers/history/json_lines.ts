@@ -18,7 +18,7 @@ import type {
   WatchRecord,
 } from './etcd_history.ts';
 import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers/history/file_reading.ts';
-import type { Outcome } from '../../../../checkers/history/operation.ts';
+import type { OperationOutcome } from '../../../../checkers/history/operation.ts';
 import { usualOperation } from './usual_lines.ts';
 
 /** The format version that docs/reference/checkers.md describes. */
@@ -181,7 +181,7 @@ function readOperation(fields: Fields): EtcdOperation {
     fields.fail('return', 'later than the call');
   }
   const input = readRequest(fields.child('request'));
-  const outcome: Outcome<EtcdResponse> =
+  const outcome: OperationOutcome<EtcdResponse> =
     status === 'ok' ? { status, output: readResponse(fields.child('response'), input) } : { status };
   if (outcome.status === 'ok' && outcome.output.kind !== 'error' && outcome.output.kind !== input.kind) {
     fields.fail('response', `a response to a ${requestJson(input)['kind'] as string}`);

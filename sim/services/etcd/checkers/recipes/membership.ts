@@ -7,7 +7,7 @@
  */
 import { compareStrings } from '../../../../../core/base/bytes.ts';
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
-import type { Operation, Outcome } from '../../../../checkers/history/operation.ts';
+import type { Operation, OperationOutcome } from '../../../../checkers/history/operation.ts';
 import {
   type CheckOptions,
   checkAgainstModel,
@@ -340,7 +340,7 @@ function operationOf(fields: Fields, id: number): MembershipOperation {
   return { id, ...timesOf(fields, id), input, outcome: outcomeOf(fields) };
 }
 
-function outcomeOf(fields: Fields): Outcome<MembershipResponse> {
+function outcomeOf(fields: Fields): OperationOutcome<MembershipResponse> {
   const status = statusOf(fields);
   if (status !== 'ok') return { status };
   if (fields.has('error')) return { status, output: { error: fields.oneOf('error', errorNames) } };

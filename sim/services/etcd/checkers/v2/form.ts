@@ -1,6 +1,6 @@
 /** Reads v2 API histories (operations and watches) from JSON lines, and checks them together. */
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
-import type { Outcome } from '../../../../checkers/history/operation.ts';
+import type { OperationOutcome } from '../../../../checkers/history/operation.ts';
 import {
   reportFromSearch,
   type FormReport,
@@ -144,7 +144,7 @@ function operation(fields: Fields, id: number): V2Operation {
   return { id, ...timesOf(fields, id), input, outcome: outcomeOf(fields) };
 }
 
-function outcomeOf(fields: Fields): Outcome<V2Response> {
+function outcomeOf(fields: Fields): OperationOutcome<V2Response> {
   const status = statusOf(fields);
   if (status !== 'ok') return { status };
   if (fields.has('error')) return { status, output: { error: fields.integer('error') } };

@@ -16,18 +16,27 @@ export const v2Kinds = [
   'delete',
 ] as const;
 
-/** `expire` is not a client request. It models a node's TTL elapsing. */
+/**
+ * `expire` is not a client request. It models a node's TTL elapsing.
+ * @useDeclaredType
+ */
 export type V2Kind = (typeof v2Kinds)[number] | 'expire';
 
+/** A request to etcd's v2 keys API. */
 export interface V2Request {
+  /** The operation to perform. */
   readonly kind: V2Kind;
   /** An absolute path, such as `/dir/name`. For a createInOrder, the directory. */
   readonly key: string;
+  /** The value to write. */
   readonly value?: string;
+  /** Whether the node is a directory. */
   readonly dir?: boolean;
   /** For a get, lists all levels. For a delete, removes all descendants. */
   readonly recursive?: boolean;
+  /** For a compare-and-swap or compare-and-delete: the value that the node must have. */
   readonly prevValue?: string;
+  /** For a compare-and-swap or compare-and-delete: the modified index that the node must have. */
   readonly prevIndex?: number;
   /** Seconds from the call. If absent, the node never expires. */
   readonly ttl?: number;
@@ -42,19 +51,26 @@ export interface V2Request {
 
 /** A node in a response. Omitted fields are not checked. */
 export interface V2NodeView {
+  /** The node's absolute path. */
   readonly key?: string;
+  /** The node's value. Directories have none. */
   readonly value?: string;
+  /** Whether the node is a directory. */
   readonly dir?: boolean;
+  /** The store index at which the node was created. */
   readonly createdIndex?: number;
+  /** The store index of the node's last change. */
   readonly modifiedIndex?: number;
   /** The children of a listed directory, in any order. */
   readonly nodes?: readonly V2NodeView[];
 }
 
+/** A v2 error code, or the node after and before the operation. */
 export type V2Response =
   | { readonly error: number }
   | { readonly error: null; readonly node: V2NodeView | null; readonly prevNode: V2NodeView | null };
 
+/** A v2 request and its outcome, from call to response. */
 export type V2Operation = Operation<V2Request, V2Response>;
 
 export const v2Actions = [
@@ -67,16 +83,23 @@ export const v2Actions = [
   'expire',
 ] as const;
 
+/**
+ * The kind of change that a v2 watch event reports.
+ * @useDeclaredType
+ */
 export type V2Action = (typeof v2Actions)[number];
 
 /** A change as a watcher received it. Omitted fields are not checked. */
 export interface V2WatchEvent {
   /** The change's index, which is the node's modified index. */
   readonly index: number;
+  /** The kind of change. */
   readonly action: V2Action;
+  /** The node that changed. */
   readonly node: V2NodeView & { readonly key: string };
   /** Null if the event reports that there was no previous node. */
   readonly prevNode?: V2NodeView | null;
+  /** The virtual time at which the client received the event. */
   readonly atNs: number;
 }
 

@@ -16,12 +16,12 @@ import { raftLogAt } from '../../../viz/model/disk.ts';
 import { typeOf } from '../../../viz/model/messages.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 
-interface Cut {
+interface Partition {
   readonly from: readonly number[];
   readonly to: readonly number[];
 }
 
-export class Witness {
+export class RunQuery {
   readonly run: RunModel;
   /** The step's awaited event, its revealed event, and the run's last event. */
   readonly at: number;
@@ -36,29 +36,29 @@ export class Witness {
     this.members = run.machines.map(({ name }) => name);
   }
 
-  /** Returns a witness for another of the lesson's runs, positioned at its first matching event. */
-  other(number: number, words: string, text?: RegExp): Witness {
+  /** Returns a query for another of the lesson's runs, positioned at its first matching event. */
+  other(number: number, query: string, text?: RegExp): RunQuery {
     const scene = { run: this.runs[number] as RunModel, at: -1, shown: -1, runs: this.runs };
-    const at = new Witness(scene).next(words, text);
-    return new Witness({ ...scene, at, shown: at });
+    const at = new RunQuery(scene).next(query, text);
+    return new RunQuery({ ...scene, at, shown: at });
   }
 
   // --- events
 
-  is(event: number, words: string, text?: RegExp): boolean {
-    return this.all(words, text, event - 1, event).length === 1;
+  is(event: number, query: string, text?: RegExp): boolean {
+    return this.all(query, text, event - 1, event).length === 1;
   }
 
   /** Returns the matching events in the range (after, last]. */
-  all(words: string, text?: RegExp, after = -1, last = this.end): number[] {
-    const wanted = words.split(' ');
-    const kind = wanted.find((word): word is KindName => word in Kind);
-    if (kind === undefined) throw new Error(`the query "${words}" names no event kind`);
+  all(query: string, text?: RegExp, after = -1, last = this.end): number[] {
+    const wanted = query.split(' ');
+    const kind = wanted.find((term): term is KindName => term in Kind);
+    if (kind === undefined) throw new Error(`the query "${query}" names no event kind`);
     const found: number[] = [];
     for (let event = after + 1; event <= last; event++) {
       if (this.run.trace.kinds[event] !== Kind[kind] || text?.test(this.text(event)) === false) continue;
       const own = this.termsOf(event, kind);
-      if (wanted.every((word) => own.includes(word))) found.push(event);
+      if (wanted.every((term) => own.includes(term))) found.push(event);
     }
     return found;
   }
@@ -67,24 +67,24 @@ export class Witness {
    * `before`, `during` and `after` count matches up to the question, between question and answer, and after
    * the question.
    */
-  before(words: string, text?: RegExp): number {
-    return this.all(words, text, -1, this.at).length;
+  before(query: string, text?: RegExp): number {
+    return this.all(query, text, -1, this.at).length;
   }
 
-  during(words: string, text?: RegExp): number {
-    return this.all(words, text, this.at, this.shown).length;
+  during(query: string, text?: RegExp): number {
+    return this.all(query, text, this.at, this.shown).length;
   }
 
-  after(words: string, text?: RegExp): number {
-    return this.all(words, text, this.at).length;
+  after(query: string, text?: RegExp): number {
+    return this.all(query, text, this.at).length;
   }
 
-  next(words: string, text?: RegExp, after = this.at): number {
-    return there(this.all(words, text, after)[0], words);
+  next(query: string, text?: RegExp, after = this.at): number {
+    return required(this.all(query, text, after)[0], query);
   }
 
-  last(words: string, text?: RegExp, last = this.at): number {
-    return there(this.all(words, text, -1, last).at(-1), words);
+  last(query: string, text?: RegExp, last = this.at): number {
+    return required(this.all(query, text, -1, last).at(-1), query);
   }
 
   laneName(event: number): string {
@@ -172,14 +172,14 @@ export class Witness {
   cutOff(event = this.at): string {
     const last = this.all('fault', /"(?:partition|heal)"/).findLast((each) => this.ms(each, event) >= 0);
     if (last === undefined || /"heal"|"only"/.test(this.text(last))) return '';
-    const { from, to } = JSON.parse(this.text(last)) as Cut;
+    const { from, to } = JSON.parse(this.text(last)) as Partition;
     const isWhole = this.run.machines.every(({ id }) => from.includes(id) || to.includes(id));
     const names = (from.length < to.length ? from : to).map((lane) => lesson.nameOf(this.run, lane));
     return isWhole ? names.join(' ') : '';
   }
 
   private laneOf(name: string): number {
-    return there(this.run.info.lanes.find((lane) => lane.name === name)?.id, name);
+    return required(this.run.info.lanes.find((lane) => lane.name === name)?.id, name);
   }
 
   private schemaOf(event: number): { readonly name: KindName; readonly args: readonly string[] } {
@@ -187,7 +187,7 @@ export class Witness {
   }
 
   private termsOf(event: number, kind: KindName): string[] {
-    const words = this.schemaOf(event).args.map((name) => {
+    const terms = this.schemaOf(event).args.map((name) => {
       const value = this.arg(event, name);
       if (name === 'type') return typeOf(value, this.run.messages.ownTypes).name;
       if (/^(?:to|from|leader|votedFor)$/.test(name)) return `${name}=${lesson.nameOf(this.run, value)}`;
@@ -195,13 +195,13 @@ export class Witness {
     });
     if (kind === 'invoke' || kind === 'return') {
       const status = lesson.operationOf(this.run, event)?.status ?? -1;
-      words.push(argumentNames['status']?.[status] ?? '', `via=${this.via(event)}`);
+      terms.push(argumentNames['status']?.[status] ?? '', `via=${this.via(event)}`);
     }
-    return [kind, this.laneName(event), ...words];
+    return [kind, this.laneName(event), ...terms];
   }
 }
 
-function there(found: number | undefined, what: string): number {
+function required(found: number | undefined, what: string): number {
   if (found === undefined) throw new Error(`the run has no "${what}" in that range`);
   return found;
 }

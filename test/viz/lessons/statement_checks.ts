@@ -4,30 +4,30 @@
  * lesson's test. Questions need no entry.
  *
  * `{}` stands for a name or number taken from the run, which the check receives as printed. A check returns
- * conditions, each of which must be true or a positive count. witness.ts describes the event queries.
+ * conditions, each of which must be true or a positive count. run_query.ts describes the event queries.
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import type { Witness } from './witness.ts';
+import type { RunQuery } from './run_query.ts';
 import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 
 type Condition = boolean | number;
-type Check = (w: Witness, ...values: string[]) => Condition | readonly Condition[];
+type Check = (w: RunQuery, ...values: string[]) => Condition | readonly Condition[];
 export const general = 'general';
-export type Sentences = Readonly<Record<string, Check | typeof general>>;
+export type StatementChecks = Readonly<Record<string, Check | typeof general>>;
 
-const [cut, heal, put, get] = [/"partition"/, /"heal"/, /^put /, /^get /];
+const [partition, heal, put, get] = [/"partition"/, /"heal"/, /^put /, /^get /];
 const number = (printed: string): number => Number(printed.replaceAll(',', ''));
 const within = (value: number, low: number, high: number): boolean => low <= value && value <= high;
 const kinds = (all: readonly unknown[]): number => new Set(all).size;
-const passed = (w: Witness): boolean => w.run.info.verdict.passed;
-const settings = (w: Witness): Readonly<Record<string, unknown>> => {
+const passed = (w: RunQuery): boolean => w.run.info.verdict.passed;
+const settings = (w: RunQuery): Readonly<Record<string, unknown>> => {
   const services = Object.values(findScenario(w.run.info.scenario)?.machines ?? {});
   return { ...services.find(isEtcdService)?.options };
 };
-const hasBug = (w: Witness, bug: string): boolean => JSON.stringify(w.run.info.options).includes(`"${bug}"`);
-const isEtcd = (w: Witness): boolean =>
+const hasBug = (w: RunQuery, bug: string): boolean => JSON.stringify(w.run.info.options).includes(`"${bug}"`);
+const isEtcd = (w: RunQuery): boolean =>
   w.run.info.messageTypes === undefined && w.all('send MsgApp').length > 0;
-const isSameScenario = (w: Witness, bug: string): Condition[] => {
+const isSameScenario = (w: RunQuery, bug: string): Condition[] => {
   const first = w.other(0, 'boot');
   const [one, two] = [first.run.info, w.run.info];
   return [one.scenario === two.scenario, one.seed === two.seed, hasBug(first, bug), !hasBug(w, bug)];
@@ -35,7 +35,7 @@ const isSameScenario = (w: Witness, bug: string): Condition[] => {
 
 // --- from zero
 
-const agree: Sentences[] = [
+const agree: StatementChecks[] = [
   {
     'The circles n1 to n3 are computers, or *machines*.': (w) =>
       w.run.machines.map(({ name }) => name).join() === 'n1,n2,n3',
@@ -55,11 +55,11 @@ const agree: Sentences[] = [
       !w.during(`${away} deliver`),
     ],
     'Now c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
-    'Two copies say 2, and c1 hears “done”.': (w) => [
+    'Two copies are now 2, and c1 gets the reply “done”.': (w) => [
       w.holding(2, w.shown).length === 2,
       w.during('c1 return ok'),
     ],
-    'But {} still says 1.': (w, away) => w.holding(1, w.shown).join() === away,
+    'But {} still has 1.': (w, away) => w.holding(1, w.shown).join() === away,
   },
   {
     'c2 asks {}: *get* x, quickly.': (w, away) => [
@@ -67,11 +67,11 @@ const agree: Sentences[] = [
       w.is(w.at, 'c2 invoke', /^range x/),
       w.during(`${away} requestDeliver from=c2`),
     ],
-    'That means: “tell me x, without asking the others”.': (w) => [
+    'That means: “return your copy of x, without checking with the others”.': (w) => [
       w.is(w.at, 'invoke', /serializable/),
       !w.during('send MsgReadIndex'),
     ],
-    'c1 has stored 2, but c2 hears 1.': (w) => [
+    'c1 has stored 2, but c2 receives 1.': (w) => [
       w.before('c1 return ok', /^put x = 2 /),
       w.is(w.shown, 'c2 return ok', /-> x = 1$/),
     ],
@@ -79,15 +79,15 @@ const agree: Sentences[] = [
   },
   {
     'Copies can differ.': general,
-    'So machines must *agree*: a client hears the newest number, or nothing.': general,
+    'So machines must *agree*: a client receives the newest number, or nothing.': general,
   },
 ];
 
-const oneDies: Sentences[] = [
+const oneDies: StatementChecks[] = [
   {
     '{} *dies*: it stops, as when the power fails.': (w, dead) => w.inRole('down').join() === dead,
     'c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
-    'Two of three are enough: c1 hears “done”.': (w) => [
+    'Two of three are enough: c1 receives “done”.': (w) => [
       w.members.length === 3,
       w.holding(2, w.shown).length === 2,
       w.inRole('down', w.shown).length === 1,
@@ -100,7 +100,7 @@ const oneDies: Sentences[] = [
       w.before(`${back} crash`),
       w.holding(1).join() === back,
     ],
-    '{} is sent what it has missed.': (w, back) => [
+    '{} receives the change that it missed.': (w, back) => [
       w.during(`${back} deliver MsgApp`),
       w.holding(2, w.shown).includes(back),
     ],
@@ -108,7 +108,7 @@ const oneDies: Sentences[] = [
   { 'With three machines, one may die.': general },
 ];
 
-const leader: Sentences[] = [
+const leader: StatementChecks[] = [
   {
     'One machine decides the order of changes: the *leader*.': general,
     'The others are *followers*.': general,
@@ -118,16 +118,16 @@ const leader: Sentences[] = [
       w.before('role candidate') === 1,
     ],
     'It asks for *votes*: this is an *election*.': (w) => w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
-    'With two of three, its own included, {} leads.': (w, first) => [
+    'With two of three, including its own, {} becomes the leader.': (w, first) => [
       w.during('deliver MsgVoteResp') === 1,
       w.leader(w.shown) === first,
     ],
   },
   {
-    'The leader keeps saying “I am here”.': (w) => w.before(`${w.laneName(w.at)} send MsgHeartbeat`) > 20,
+    'The leader keeps sending “I am here”.': (w) => w.before(`${w.laneName(w.at)} send MsgHeartbeat`) > 20,
     'Each such *heartbeat* (grey dots) restarts the timers.': general,
     'Now {}, the leader, dies.': (w, dead) => [w.is(w.at, `${dead} crash`), w.leader(w.at - 2) === dead],
-    'No heartbeat comes, so a timer ends.': (w) => [
+    'No heartbeat arrives, so a timer ends.': (w) => [
       !w.during('send MsgHeartbeat'),
       w.during('role candidate'),
     ],
@@ -139,7 +139,7 @@ const leader: Sentences[] = [
   { 'When a leader is silent, the others choose a new one.': general },
 ];
 
-const term: Sentences[] = [
+const term: StatementChecks[] = [
   {
     'Each election has a number: its *term*.': general,
     '{} leads in term 2.': (w, old) => [w.leader() === old, w.term(old) === 2],
@@ -147,11 +147,11 @@ const term: Sentences[] = [
       w.cutOff() === w.leader(),
       w.role(w.leader()) === 'paused',
     ],
-    'A candidate counts one up: {} leads in term 3.': (w, next) => [
+    'A candidate adds one to the term: {} leads in term 3.': (w, next) => [
       w.term(next) === 2,
       w.is(w.shown, `${next} role leader term=3`),
     ],
-    '{} knows nothing of it.': (w, old) => [!w.during(`${old} deliver`), w.term(old, w.shown) === 2],
+    '{} does not know this.': (w, old) => [!w.during(`${old} deliver`), w.term(old, w.shown) === 2],
   },
   {
     '{} is back, and believes that it still leads.': (w, old) => [
@@ -165,10 +165,10 @@ const term: Sentences[] = [
       w.is(w.shown, `${old} role follower term=3`),
     ],
   },
-  { 'Whoever sees a higher term gives way.': general },
+  { 'A leader that sees a higher term becomes a follower.': general },
 ];
 
-const majority: Sentences[] = [
+const majority: StatementChecks[] = [
   {
     'Now there are five machines, and two die.': (w) => [
       w.members.length === 5,
@@ -182,12 +182,12 @@ const majority: Sentences[] = [
     'All five are back.': (w) => w.holding(1).length === 5 && w.inRole('down').length === 0,
     'Then the network breaks: {} and {} are on one side, three machines on the other.': (w, one, two) =>
       w.cutOff() === `${one} ${two}`,
-    'c1 asks {}, the leader: put x = 2.': (w, asked) => [
-      w.is(w.at, `c1 invoke via=${asked}`, /^put x = 2 /),
-      w.leader() === asked,
-      w.cutOff().includes(asked),
+    'c1 asks {}, the leader: put x = 2.': (w, requested) => [
+      w.is(w.at, `c1 invoke via=${requested}`, /^put x = 2 /),
+      w.leader() === requested,
+      w.cutOff().includes(requested),
     ],
-    'Two of five are no majority, so x = 2 does not count, and c1 gives up.': (w) => [
+    'Two of five are not a majority, so x = 2 does not count, and c1 gives up.': (w) => [
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
       !w.during(`${w.leader()} commit`),
       w.during('c1 return unknown'),
@@ -199,73 +199,76 @@ const majority: Sentences[] = [
     ],
   },
   {
-    'c2 has asked the new leader: put x = 3, and has heard “done”.': (w) =>
+    'c2 has sent put x = 3 to the new leader, and has received “done”.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
-    'Now the network is whole again.': (w) => w.is(w.at, 'fault', heal),
-    'What a majority has stored stays.': (w) => [
+    'Now the network is repaired.': (w) => w.is(w.at, 'fault', heal),
+    'A change that a majority has stored is never lost.': (w) => [
       w.holding(3).length === 3,
       w.holding(3, w.shown).length === 5,
     ],
-    'Five machines cannot make two groups of three, so only one side can ever go on.': general,
-    'That is why there are never two truths.': general,
+    'Five machines cannot form two groups of three, so only one side can accept changes.': general,
+    'That is why the sides never accept conflicting changes.': general,
   },
   {
     'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow.':
       general,
-    'The next lessons look closer.': general,
+    'The next lessons go into more detail.': general,
   },
 ];
 
 // --- elections
 
-const election: Sentences[] = [
+const election: StatementChecks[] = [
   {
     'Three members have started.': (w) => w.before('boot') === 3,
-    'Each waits for a leader to speak, 1 to 2 seconds, drawn at random.': general,
-    'Nobody speaks.': (w) => !w.before('deliver'),
-    'The first whose time is up is {}.': (w, first) => [
+    'Each waits for a message from a leader, with a random timeout of 1 to 2 seconds.': general,
+    'No message arrives.': (w) => !w.before('deliver'),
+    'The first member to time out is {}.': (w, first) => [
       w.laneName(w.at) === first,
       w.before('role preCandidate') === 1,
     ],
-    '{} asks first: these are pre-votes.': (w, first) => [
+    '{} first requests pre-votes.': (w, first) => [
       w.all(`${first} send MsgPreVote`, undefined, -1, w.shown).length === 2,
       !w.during('send MsgVote'),
     ],
-    'Its term stays as it was; somebody who merely lost the connection does no harm that way.': (w) =>
+    'Its term does not change, so a member that has only lost its connection can’t disrupt the cluster.': (
+      w,
+    ) =>
       w.term(w.laneName(w.at), w.shown - 1) ===
       w.term(w.laneName(w.at), w.last(`${w.laneName(w.at)} role follower`)),
-    'The others would vote for it, for they hear no leader either.': (w) =>
+    'The others grant their pre-votes, because they have no leader either.': (w) =>
       w.during('send MsgPreVoteResp reject=0') === 2,
   },
   {
-    'Now {} raises the term to {}, votes for itself, writes both to its disk, and only then asks for votes.':
+    'Now {} increments its term to {}, votes for itself, persists both to disk, and only then requests votes.':
       (w, it, raised) => [
         w.before(`${it} vote term=${raised} votedFor=${it}`),
         w.next(`${it} syncDone`, /wal/) < w.next(`${it} send MsgVote`, undefined, -1),
       ],
     'There are three members.': (w) => w.members.length === 3,
-    'The first vote of another makes two of three: {} leads, and does not wait for the third.': (w, it) => [
+    'One more vote makes two of three, so {} becomes leader without waiting for the third.': (w, it) => [
       w.leader(w.shown) === it,
       w.during(`${it} deliver MsgVoteResp`) === 1,
     ],
-    'Two majorities always have a member in common, and nobody votes twice in a term: so a term has one leader at most.':
+    'Any two majorities share a member, and each member votes once per term, so a term has at most one leader.':
       general,
   },
   {
-    '{} is gone, in the middle of its work.': (w, old) => [
-      w.is(w.at, `${old} crash`),
-      w.leader(w.at - 2) === old,
-    ],
+    '{} has crashed.': (w, old) => [w.is(w.at, `${old} crash`), w.leader(w.at - 2) === old],
     'Its heartbeats (small and grey) stop.': (w) => [
       w.before('send MsgHeartbeat'),
       !w.during('send MsgHeartbeat'),
     ],
-    '{} later {} has heard nothing for its whole timeout, and asks.': (w, time, next) => [
+    '{} later, {} reaches its election timeout without a heartbeat and starts a pre-vote.': (
+      w,
+      time,
+      next,
+    ) => [
       w.time() === time,
       w.is(w.shown, `${next} role preCandidate`),
       w.ms(w.last(`${next} deliver from=${w.laneName(w.at)}`, undefined, w.shown)) >= 900,
     ],
-    'Until then nobody can write: this is the price of a crash.': (w) => [
+    'Until there is a new leader, no client can write.': (w) => [
       w.during('invoke', put),
       !w.during('append'),
     ],
@@ -275,13 +278,13 @@ const election: Sentences[] = [
       w.role(w.leader()) === 'leader',
       w.term(w.leader()) > 2,
     ],
-    '{} starts again with what its disk has: the log, and that it was in term 2.': (w, old) => [
+    '{} restarts from the state on its disk: its log, and term 2.': (w, old) => [
       w.is(w.at, `${old} boot`),
       w.arg(w.next(`${old} recovered`), 'entries'),
       w.is(w.next(`${old} role`), 'role term=2'),
     ],
-    'Everybody starts as a follower.': (w) => w.is(w.next(`${w.laneName(w.at)} role`), 'role follower'),
-    'The first message of a higher term, {}, tells {} that there is a newer leader, and it follows.': (
+    'Every member starts as a follower.': (w) => w.is(w.next(`${w.laneName(w.at)} role`), 'role follower'),
+    'The first message with a higher term, {}, shows {} that there is a newer leader to follow.': (
       w,
       higher,
       old,
@@ -291,14 +294,14 @@ const election: Sentences[] = [
     ],
   },
   {
-    'One leader a term, chosen by a majority; timers drawn at random; whoever hears of a higher term gives way.':
+    'A majority elects at most one leader per term, election timeouts are random, and a member that sees a higher term steps down.':
       general,
   },
 ];
 
-const splitVote: Sentences[] = [
+const splitVote: StatementChecks[] = [
   {
-    'Four members on a slow network: every message takes 0.1 s, as long as the time between two heartbeats.':
+    'Four members run on a slow network: every message takes 0.1 s, which is the interval between two heartbeats.':
       (w) => [
         w.members.length === 4,
         w
@@ -306,30 +309,31 @@ const splitVote: Sentences[] = [
           .every((each) => within(w.ms(w.run.trace.causes[each], each), 100, 101)),
       ],
     'The leader crashes.': (w) => w.is(w.at, `${w.leader(w.at - 2)} crash`),
-    'Before one of the others has told the rest that it stands, another one’s timer may be out, too.':
-      general,
-    'A majority is one of all members, also of those that are down: three of four.': general,
-    'And here all three that are left stand at almost the same time, in the same term.': (w) => [
+    'A second member’s timer may expire before the first candidate’s vote requests arrive.': general,
+    'A majority is counted over all members, including those that are down: three of four.': general,
+    'Here all three remaining members become candidates at almost the same time, in the same term.': (w) => [
       w.during(`role candidate term=${w.arg(w.shown, 'term')}`) === 3,
       w.ms(w.next('role candidate')) < 100,
     ],
   },
   {
-    'Each has voted for itself, and a vote is given once a term: it is on the disk.': (w) =>
-      w.members
-        .filter((name) => w.role(name) !== 'down')
-        .map(
-          (name) =>
-            w.last(`${name} vote term=${w.term(name)} votedFor=${name}`) < w.last(`${name} syncDone`, /wal/),
-        ),
-    'All requests are refused.': (w) => [
+    'Each candidate has voted for itself, and has persisted that vote so that it votes only once in this term.':
+      (w) =>
+        w.members
+          .filter((name) => w.role(name) !== 'down')
+          .map(
+            (name) =>
+              w.last(`${name} vote term=${w.term(name)} votedFor=${name}`) <
+              w.last(`${name} syncDone`, /wal/),
+          ),
+    'All vote requests are rejected.': (w) => [
       w.all(`send MsgVoteResp term=${w.term(w.laneName(w.at))} reject=1`).length === 3 * 2,
     ],
-    '{} sees that it can’t win any more and gives up; the term ends without a leader.': (w, it) => [
+    '{} can no longer win and reverts to follower, so the term ends without a leader.': (w, it) => [
       w.is(w.shown, `${it} role follower term=${w.term(it)}`),
       !w.after(`role leader term=${w.term(it)}`),
     ],
-    'That costs time, and no more: nobody was told anything wrong.': passed,
+    'That costs time, but no client received a wrong result.': passed,
   },
   {
     'Some time later {} tries again.': (w, it) => [
@@ -337,70 +341,71 @@ const splitVote: Sentences[] = [
       w.before(`${it} role candidate`),
     ],
     'Nothing about the network has changed.': (w) => w.before('fault') === w.before('fault', /"crash"/),
-    'The others still had time left.': (w) => !w.during('role preCandidate'),
-    'It asked, was elected and leads {} later.': (w, time) => [
+    'The other members’ timers had not expired yet.': (w) => !w.during('role preCandidate'),
+    'It requested votes, and became leader {} later.': (w, time) => [
       w.leader(w.shown) === w.laneName(w.at),
       w.time() === time,
     ],
-    'Ties are broken at random: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.':
+    'Randomness breaks ties: the wider the range of timeouts relative to the network latency, the rarer split votes are.':
       general,
   },
   {
-    'Safety never depends on time; progress does.': general,
-    'Random timeouts make sure that somebody is alone, sooner or later.': general,
+    'Safety never depends on timing, but liveness does.': general,
+    'Random timeouts ensure that eventually there is only a single candidate.': general,
   },
 ];
 
-const bothCuts = (w: Witness): Witness[] => [0, 1].map((run) => w.other(run, 'fault', cut));
-const wasAway = (w: Witness): string => w.cutOff(w.last('fault', cut));
+const bothPartitions = (w: RunQuery): RunQuery[] => [0, 1].map((run) => w.other(run, 'fault', partition));
+const lastPartitioned = (w: RunQuery): string => w.cutOff(w.last('fault', partition));
 
-const prevote: Sentences[] = [
+const prevote: StatementChecks[] = [
   {
-    'Two clusters, one scenario: the first without PreVote, the second with it.': (w) =>
-      bothCuts(w)
+    'Two clusters run the same scenario: the first without PreVote, the second with it.': (w) =>
+      bothPartitions(w)
         .map((each) => each.all('send MsgPreVote').length > 0)
         .join() === 'false,true',
-    'In both, {} is cut off from the other two for 5 s.': (w, away) =>
-      bothCuts(w).map(
+    'In both, {} is partitioned from the other two for 5 s.': (w, away) =>
+      bothPartitions(w).map(
         (each) => each.cutOff() === away && each.ms(each.at, each.next('fault', heal)) === 5000,
       ),
-    'The leader is on the other side, and has its majority.': (w) => [
-      ...bothCuts(w).map((each) => each.leader() !== each.cutOff()),
+    'The leader is on the other side, and still has a majority.': (w) => [
+      ...bothPartitions(w).map((each) => each.leader() !== each.cutOff()),
       w.during(`${w.leader()} commit`),
     ],
-    'Again and again.': (w) => w.during(`${w.cutOff()} role candidate`) > 2,
-    'It was in term {}; now it is in term {}.': (w, was, is) => [
+    'It starts one election after another.': (w) => w.during(`${w.cutOff()} role candidate`) > 2,
+    'It was in term {}, and is now in term {}.': (w, was, is) => [
       w.term(w.cutOff()) === number(was),
       w.term(w.cutOff(), w.shown) === number(is),
     ],
-    'The others know nothing of it.': (w) => w.during('role') === w.during(`${w.cutOff()} role`),
+    'The other members are unaffected so far.': (w) => w.during('role') === w.during(`${w.cutOff()} role`),
   },
   {
-    'With PreVote, {} asks first whether the others would vote for it.': (w, away) => [
+    'With PreVote, {} first asks whether the others would vote for it.': (w, away) => [
       w.cutOff() === away,
       w.during(`${away} send MsgPreVote`),
     ],
-    'Nobody answers: the questions are lost.': (w) => [
+    'It gets no response, because its requests are dropped.': (w) => [
       w.during('drop MsgPreVote'),
       !w.during('deliver MsgPreVote'),
       !w.during('send MsgPreVoteResp'),
     ],
-    'The same.': (w) => w.term(w.cutOff(), w.shown) === w.term(w.cutOff(), w.last('fault', cut)),
-    'Without a majority that says yes it raises nothing, however long it is alone.': general,
+    'Its term is unchanged.': (w) =>
+      w.term(w.cutOff(), w.shown) === w.term(w.cutOff(), w.last('fault', partition)),
+    'It increments its term only if a majority would vote for it, however long it is isolated.': general,
   },
   {
     'The partition heals.': (w) => w.is(w.at, 'fault', heal),
-    'Without PreVote, {} hears a heartbeat of term {}, lower than its own.': (w, away, low) => [
+    'Without PreVote, {} receives a heartbeat with term {}, which is lower than its own.': (w, away, low) => [
       w.during(`send MsgHeartbeat to=${away} term=${low}`),
       w.during(`${away} deliver MsgHeartbeat`),
       number(low) < w.term(away),
     ],
-    '{} hears of a higher term and steps down at once: such is the rule.': (w, old) => [
+    '{} sees a higher term and steps down immediately, as Raft requires.': (w, old) => [
       w.is(w.shown, `${old} role follower`),
       w.term(old, w.shown) > w.term(old),
-      w.ms(w.next(`${old} deliver from=${wasAway(w)}`)) === 0,
+      w.ms(w.next(`${old} deliver from=${lastPartitioned(w)}`)) === 0,
     ],
-    'A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.':
+    'A member that was unreachable has deposed a healthy leader, and the whole cluster waits for an election.':
       (w) => [
         w.leader() === w.laneName(w.shown),
         !w.before('crash'),
@@ -410,20 +415,20 @@ const prevote: Sentences[] = [
   },
   {
     'With PreVote, {} is in the same term as its leader.': (w, away) => [
-      wasAway(w) === away,
+      lastPartitioned(w) === away,
       w.term(away) === w.term(w.leader()),
     ],
-    'It follows with the first message, and its leader stays.': (w) => [
-      w.ms(w.at, w.next(`${wasAway(w)} role follower`)) === 0,
+    'It becomes a follower on the first message, and the leader stays in place.': (w) => [
+      w.ms(w.at, w.next(`${lastPartitioned(w)} role follower`)) === 0,
       !w.during(`${w.leader()} role`),
     ],
-    'Compare the next {}: with PreVote the writes go on; without it a leader is gone, and its writers wait.':
+    'Compare the next {}: with PreVote writes continue, and without it the leader steps down and writes stall.':
       (w, time) => {
-        const slowestMs = (each: Witness): number => {
+        const slowestMs = (each: RunQuery): number => {
           const puts = each.all('return', put, each.at).filter((last) => each.ms(each.at, last) < w.ms());
           return Math.max(
             ...puts
-              .filter((last) => each.via(last) !== wasAway(each))
+              .filter((last) => each.via(last) !== lastPartitioned(each))
               .map((last) => each.ms(each.run.trace.causes[last], last)),
           );
         };
@@ -437,43 +442,45 @@ const prevote: Sentences[] = [
       },
   },
   {
-    'Everybody who hears a higher term obeys it.': general,
-    'PreVote makes sure that only those raise the term who could win (Raft thesis, 9.6).': general,
+    'A member that sees a higher term always adopts it.': general,
+    'PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6).': general,
   },
 ];
 
 // --- the log
 
-const replication: Sentences[] = [
+const replication: StatementChecks[] = [
   {
-    'A client asks some member to put a value; whoever is asked passes it on to the leader, which appends an entry to its log.':
+    'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log.':
       (w) => [
         w.is(w.at, 'invoke', put),
         w.during(`${w.via(w.at)} send MsgProp to=${w.leader()}`),
         w.ms(w.shown, w.next(`${w.leader()} append`)) === 0,
       ],
-    'The entry must come to the others’ logs, and to disks.': general,
-    '{} sends at once; its own disk is one of three, and no more special than the others (Raft thesis, 10.2.1).':
-      (w, it) => [w.is(w.shown, `${it} send MsgApp entries=1`), w.ms(w.next(`${it} deliver MsgProp`)) === 0],
-    'Its own fsync is still under way.': (w) => [
+    'The entry must be replicated to the other members and written to disk.': general,
+    '{} sends the entry immediately, because its own disk is just one of three (Raft thesis, 10.2.1).': (
+      w,
+      it,
+    ) => [w.is(w.shown, `${it} send MsgApp entries=1`), w.ms(w.next(`${it} deliver MsgProp`)) === 0],
+    'Its own fsync is still in progress.': (w) => [
       w.ms(w.shown, w.next(`${w.leader()} syncStart`, /wal/)) === 0,
       w.ms(w.shown, w.next(`${w.leader()} syncDone`, /wal/)) > 0,
     ],
   },
   {
-    'One of the two followers has the entry on its disk and says so.': (w) => {
-      const answer = w.run.trace.causes[w.at] as number;
-      const it = w.laneName(answer);
+    'One of the two followers has synced the entry to disk and acknowledges it.': (w) => {
+      const response = w.run.trace.causes[w.at] as number;
+      const it = w.laneName(response);
       return [
-        w.arg(answer, 'index') === w.top(w.leader()).index,
-        w.last(`${it} append`) < w.last(`${it} syncDone`, /wal/, answer),
+        w.arg(response, 'index') === w.top(w.leader()).index,
+        w.last(`${it} append`) < w.last(`${it} syncDone`, /wal/, response),
       ];
     },
-    'The other one’s answer has not come yet.': (w) =>
+    'The other follower’s response has not arrived yet.': (w) =>
       w.all('deliver MsgAppResp', undefined, w.last(`${w.leader()} append`), w.at).length === 1,
-    '{} counts a majority, itself included, and takes the entry for committed: every later leader will have it.':
+    '{} counts a majority, including itself, and marks the entry as committed: every later leader will have it.':
       (w, it) => [w.is(w.shown, `${it} commit index=${w.top(it).index}`), w.ms() === 0],
-    'Then it applies it.': (w) => w.during(`${w.leader()} apply index=${w.top(w.leader()).index}`),
+    'Then it applies the entry.': (w) => w.during(`${w.leader()} apply index=${w.top(w.leader()).index}`),
   },
   {
     'The followers have the entry, but do not know that it is committed, and so they have not applied it.': (
@@ -486,20 +493,20 @@ const replication: Sentences[] = [
         w.before(`apply index=${entry.index}`) === 1,
       ];
     },
-    '{} finds the commit index in an append and applies the entry.': (w, it) => [
+    '{} reads the commit index from an append and applies the entry.': (w, it) => [
       w.ms(w.next(`${it} deliver MsgApp`)) === 0,
       w.during(`${it} apply index=${w.top(w.leader()).index}`),
     ],
-    'A follower always knows a little less than its leader: that is why it can’t answer reads by itself.':
+    'A follower always lags slightly behind its leader, so it can’t serve linearizable reads on its own.':
       general,
   },
   {
-    'A follower is cut off from the other two.': (w) => w.role(w.cutOff()) === 'follower',
-    'It is done: two of three are a majority.': (w) => [
+    'A follower is partitioned from the other two members.': (w) => w.role(w.cutOff()) === 'follower',
+    'It succeeds, because two of three are a majority.': (w) => [
       w.is(w.shown, 'return ok', put),
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
     ],
-    'The leader goes on sending to the third, and its messages are lost.': (w) =>
+    'The leader keeps sending to the third member, but those messages are dropped.': (w) =>
       w.during(`${w.cutOff()} drop MsgApp from=${w.leader()}`),
     '{} notices nothing.': (w, client) => [
       w.is(w.shown, `${client} return ok`),
@@ -509,41 +516,46 @@ const replication: Sentences[] = [
   {
     'The partition heals.': (w) => w.is(w.at, 'fault', heal),
     'The follower lacks the entries of the last 0.7 s.': (w) => [
-      w.ms(w.last('fault', cut), w.at) === 700,
-      w.top(wasAway(w)).index === w.top(w.leader(), w.last('fault', cut)).index,
-      w.top(wasAway(w)).index < w.top(w.leader()).index,
+      w.ms(w.last('fault', partition), w.at) === 700,
+      w.top(lastPartitioned(w)).index === w.top(w.leader(), w.last('fault', partition)).index,
+      w.top(lastPartitioned(w)).index < w.top(w.leader()).index,
     ],
-    '{} refuses what does not follow its last entry, and says where its log ends.': (w, it) =>
+    '{} rejects an append that does not follow its last entry, and reports where its log ends.': (w, it) =>
       w.during(`${it} send MsgAppResp reject=1 hint=${w.top(it).index}`),
-    'The leader sends from there: {} after the partition healed it has what it missed.': (w, time) => [
-      w.during(`send MsgApp to=${wasAway(w)} index=${w.top(wasAway(w)).index}`),
+    'The leader resends from there, and {} after the partition healed the follower has caught up.': (
+      w,
+      time,
+    ) => [
+      w.during(`send MsgApp to=${lastPartitioned(w)} index=${w.top(lastPartitioned(w)).index}`),
       w.time() === time,
       w.having(w.top(w.leader()), w.shown).length === 3,
     ],
   },
   {
-    'Acknowledged means: on the disks of a majority.': general,
-    'Whoever is missing is brought up to date from the leader’s log.': general,
+    'An acknowledged write is on the disks of a majority.': general,
+    'A lagging member catches up from the leader’s log.': general,
   },
 ];
 
-const acknowledged = (w: Witness, name: string): number =>
+const acknowledged = (w: RunQuery, name: string): number =>
   w.arg(w.last(`${name} send MsgAppResp reject=0`), 'index');
 
-const fsync: Sentences[] = [
+const fsync: StatementChecks[] = [
   {
-    'The program has an injected bug (respond-before-fsync): members answer as soon as they have written, without waiting for the disk.':
+    'The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync.':
       (w) => hasBug(w, 'respond-before-fsync'),
     'The disk of {} now takes at least 0.1 s for every fsync.': (w, slow) =>
       w
         .all(`${slow} syncDone`, undefined, w.next(`${slow} syncStart`), w.next('crash'))
         .map((each) => w.ms(w.run.trace.causes[each], each) >= 100),
-    'At once.': (w) => [
+    'It acknowledges immediately.': (w) => [
       w.is(w.shown, 'send MsgAppResp reject=0'),
       w.ms(w.last(`${w.laneName(w.shown)} deliver MsgApp`, undefined, w.shown)) === 0,
     ],
-    'What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back.':
-      (w) => [w.during(`${w.laneName(w.shown)} write`, /wal/), !w.during(`${w.laneName(w.shown)} syncDone`)],
+    'The entry is only in its page cache, where it can be read back as if it were on disk.': (w) => [
+      w.during(`${w.laneName(w.shown)} write`, /wal/),
+      !w.during(`${w.laneName(w.shown)} syncDone`),
+    ],
     '(The inspector shows what a crash now would lose.)': general,
   },
   {
@@ -552,25 +564,25 @@ const fsync: Sentences[] = [
       acknowledged(w, w.laneName(w.at)) === number(index),
     'Its log has {} entries.': (w, entries) =>
       w.is(w.shown, `${w.laneName(w.at)} recovered entries=${entries}`),
-    'It had said {}: everything between is forgotten, by a member that the leader relied on.': (w, index) => [
+    'It had acknowledged {}, so it has lost entries that the leader relies on.': (w, index) => [
       acknowledged(w, w.laneName(w.at)) === number(index),
       w.top(w.laneName(w.at), w.shown).index < number(index),
       w.before(`${w.leader()} deliver MsgAppResp from=${w.laneName(w.at)}`),
     ],
   },
   {
-    'The leader remembers what that member had acknowledged, and goes on from there.': (w) =>
+    'The leader remembers the last index that this member acknowledged, and continues from there.': (w) =>
       w.arg(w.last(`send MsgHeartbeat to=${w.laneName(w.at)}`, undefined, w.shown), 'commit') ===
       acknowledged(w, w.laneName(w.at)),
-    'It stops itself, rightly: this can’t be if every member keeps what it acknowledged.': (w) => [
+    'It panics, correctly: this is impossible if every member keeps what it acknowledged.': (w) => [
       w.is(w.shown, `${w.laneName(w.at)} failed`),
       w.ms(w.next(`${w.laneName(w.at)} deliver MsgHeartbeat`)) === 0,
     ],
-    'Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.':
+    'If a majority had lost the entries, an acknowledged write would be gone and no member would notice.':
       general,
   },
   {
-    'The same scenario, without the bug: answers leave only with the end of the fsync.': (w) => [
+    'This is the same scenario without the bug: a member responds only after its fsync completes.': (w) => [
       ...isSameScenario(w, 'respond-before-fsync'),
       w.ms(w.last(`${w.laneName(w.at)} syncDone`, /wal/), w.last(`${w.laneName(w.at)} send MsgAppResp`)) ===
         0,
@@ -579,7 +591,7 @@ const fsync: Sentences[] = [
       w.before('fault', new RegExp(`"disk","member":${it.slice(1)},`)),
       acknowledged(w, it) === number(index),
     ],
-    'It has {} entries, no less than it had acknowledged, and gets the others from the leader.': (
+    'It has {} entries, at least as many as it acknowledged, and gets the rest from the leader.': (
       w,
       entries,
     ) => [
@@ -587,69 +599,77 @@ const fsync: Sentences[] = [
       number(entries) >= acknowledged(w, w.laneName(w.at)),
       w.after(`${w.laneName(w.at)} append firstIndex=${number(entries) + 1}`),
     ],
-    'The power took what nobody had been told of.': (w) => [
+    'The power failure destroyed only unacknowledged entries.': (w) => [
       w.top(w.laneName(w.at)).index > w.arg(w.shown, 'entries'),
       passed(w),
     ],
-    '(Down for {}.)': (w, time) => w.time() === time,
+    '(It was down for {}.)': (w, time) => w.time() === time,
   },
   {
-    'Written is not durable.': general,
-    'An acknowledgement is a guarantee about the disk, and must come after it.': general,
+    'A write is not durable until it is synced.': general,
+    'An acknowledgement guarantees durability, so it must come after the fsync.': general,
   },
 ];
 
 /** The first entry that the leader of term 2 appends when its appends are held up. */
-const oldEntry = (w: Witness): { index: number; term: number } => {
+const oldEntry = (w: RunQuery): { index: number; term: number } => {
   const held = w.next('fault', /"only"/, -1);
   const index = Math.min(
     ...w.members.map((name) => w.top(name, w.next('role leader', undefined, held) - 30).index),
   );
   return { index: index + 1, term: 2 };
 };
-const firstTwo = (w: Witness): string => w.cutOff(w.next('fault', /"partition"(?!.*only)/, -1));
+const firstTwo = (w: RunQuery): string => w.cutOff(w.next('fault', /"partition"(?!.*only)/, -1));
 
-const figure8: Sentences[] = [
+const figure8: StatementChecks[] = [
   {
-    'Five members, slow links.': (w) => [
+    'Five members run on slow links.': (w) => [
       w.members.length === 5,
       w.ms(w.run.trace.causes[w.last('deliver')], w.last('deliver')) >= 40,
     ],
-    'From now on the appends of {}, leader of term 2, reach one follower only; what it appends stands on two of five.':
+    'From now on, appends from {}, the leader of term 2, reach only one follower, so new entries are on two of five members.':
       (w, it) => [w.leader() === it, w.term(it) === 2, w.having(oldEntry(w), w.shown).length === 2],
-    'No, and no client is told anything.': (w) => [
+    'No, and no client gets an acknowledgement.': (w) => [
       w.state(w.leader(), w.shown).commit < oldEntry(w).index,
       !w.during('invoke ok', put),
     ],
-    'Now the two are cut off from the other three, who will soon miss their leader.': (w) => [
+    'Now those two are partitioned from the other three, which will soon time out.': (w) => [
       w.cutOff(w.shown) === w.having(oldEntry(w), w.shown).join(' '),
       !w.cutOff(w.shown).includes(w.laneName(w.next('role candidate'))),
     ],
   },
   {
-    '{} leads term {}, elected by three who never had those last entries of term 2.': (w, it, own) => [
+    '{} leads term {}, elected by three members that never received those last entries of term 2.': (
+      w,
+      it,
+      own,
+    ) => [
       w.is(w.at, `${it} role leader term=${own}`),
       w.having(oldEntry(w)).join(' ') === w.cutOff(),
       w.before(`send MsgVoteResp term=${own} to=${it} reject=0`) === 2,
     ],
-    'It appends an entry of its own, at the very index where the others have one of term 2.': (w) =>
+    'It appends its own entry at an index where the old leader has an entry of term 2.': (w) =>
       w.having({ index: oldEntry(w).index, term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
-    'It was.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
-    'But before its entry reaches anybody, {} is cut off, and the others are joined again.': (w, it) => [
+    'It is safe.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
+    'But before its entry is replicated, {} is partitioned and the other members are reconnected.': (
+      w,
+      it,
+    ) => [
       w.cutOff(w.shown) === it,
       w.having({ index: oldEntry(w).index, term: w.term(it) }, w.shown).join() === it,
     ],
   },
   {
     '{} leads term {}.': (w, it, own) => w.is(w.at, `${it} role leader term=${own}`),
-    'It has the entries of term 2 and sends them on.': (w) => [
+    'It has the entries of term 2 and replicates them.': (w) => [
       w.having(oldEntry(w)).includes(w.laneName(w.at)),
       w.during(`${w.laneName(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
     ],
-    'Soon the first of them stands on four of five.': (w) => w.having(oldEntry(w), w.shown).length === 4,
+    'Soon the first of them is on four of five members.': (w) => w.having(oldEntry(w), w.shown).length === 4,
     'A majority has an entry of term 2.': (w) => w.having(oldEntry(w), w.shown).length >= 3,
-    'This program has an injected bug (commit-earlier-term): it counts any entry.': (w) =>
-      hasBug(w, 'commit-earlier-term'),
+    'This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term.': (
+      w,
+    ) => hasBug(w, 'commit-earlier-term'),
     '{} commits up to {}, an entry of term 2, and applies it.': (w, it, index) => [
       w.is(w.shown, `${it} commit index=${index}`),
       oldEntry(w).index === number(index),
@@ -657,12 +677,12 @@ const figure8: Sentences[] = [
     ],
   },
   {
-    'The first two are cut off once more, and {} is back.': (w, it) => [
+    'The first two are partitioned again, and {} is reconnected.': (w, it) => [
       w.cutOff() === firstTwo(w),
       w.laneName(w.at) === it,
       w.before(`${it} role leader`) === 2,
     ],
-    'Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term {}.':
+    'Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term {}.':
       (w, own) => {
         const votes = w.all(`vote term=${own} votedFor=${w.laneName(w.at)}`);
         return [
@@ -673,76 +693,74 @@ const figure8: Sentences[] = [
     'It is lost.': (w) =>
       w.after(`${w.leader()} apply index=${oldEntry(w).index}`) > 0 &&
       !w.having(oldEntry(w)).includes(w.leader()),
-    'The checker: {}.': (w, sentence) =>
+    'The checker reports: {}.': (w, message) =>
       w.run.info.verdict.violations.some(
-        (each) => each.message === sentence && sentence.includes(`entry ${oldEntry(w).index} of term 2`),
+        (each) => each.message === message && message.includes(`entry ${oldEntry(w).index} of term 2`),
       ),
   },
   {
-    'The same scenario with the right rule.': (w) => isSameScenario(w, 'commit-earlier-term'),
-    '{} leads term {} and sends on the entries of term 2.': (w, it, own) => [
+    'This is the same scenario with the correct rule.': (w) => isSameScenario(w, 'commit-earlier-term'),
+    '{} leads term {} and replicates the entries of term 2.': (w, it, own) => [
       w.is(w.at, `${it} role leader term=${own}`),
       w.having(oldEntry(w), w.shown).length > w.having(oldEntry(w)).length,
     ],
-    'An entry of term {} on three members makes it final: whoever lacks it can’t be elected any more.': (
-      w,
-      own,
-    ) => w.having({ index: w.arg(w.shown, 'index'), term: number(own) }, w.shown).length >= 3,
-    'With it everything before is committed, at {}.': (w, index) => [
+    'An entry of term {} on three members is final, because a member that lacks it can no longer be elected.':
+      (w, own) => w.having({ index: w.arg(w.shown, 'index'), term: number(own) }, w.shown).length >= 3,
+    'Committing it also commits every earlier entry, up to index {}.': (w, index) => [
       w.is(w.shown, `${w.laneName(w.at)} commit index=${index}`),
       w.state(w.laneName(w.at)).commit < oldEntry(w).index,
     ],
     'That is why a new leader appends an empty entry first.': general,
   },
   {
-    'A majority of copies is not a commit.': general,
-    'Only an entry of the leader’s own term, on a majority, is.': general,
+    'An entry is not committed just because a majority has it.': general,
+    'The majority must also have an entry from the leader’s own term.': general,
   },
 ];
 
 // --- members
 
-const savedAt = (w: Witness, event: number): number =>
+const savedAt = (w: RunQuery, event: number): number =>
   w.arg(w.last(`${w.leader()} snapshotSaved`, undefined, event), 'index');
-const kept = (w: Witness): number => Number(settings(w)['catchUpEntries']);
+const kept = (w: RunQuery): number => Number(settings(w)['catchUpEntries']);
 
-const snapshot: Sentences[] = [
+const snapshot: StatementChecks[] = [
   {
-    '{} is cut off.': (w, away) => w.cutOff() === away,
-    '{} has a snapshot of its whole state now, as it was after entry {}.': (w, it, index) =>
+    '{} is partitioned.': (w, away) => w.cutOff() === away,
+    '{} has just saved a snapshot of its whole state as of entry {}.': (w, it, index) =>
       w.is(w.at, `${it} snapshotSaved index=${index}`),
-    'A log that only grows fills every disk.': general,
-    'Here a snapshot is taken when more than 20 entries have come since the last, and its last 5 stay in the log (etcd: 100,000 and 5,000).':
+    'A log that only grows eventually fills the disk.': general,
+    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in its log (etcd’s defaults are 100,000 and 5,000).':
       (w) => [savedAt(w, w.shown) - savedAt(w, w.at) === 21, kept(w) === 5],
-    'The next one is at {}: the entries up to {} are gone then.': (w, index, gone) => [
+    'The next snapshot is at {}: the entries up to {} are then discarded.': (w, index, gone) => [
       savedAt(w, w.shown) === number(index),
       number(gone) === number(index) - kept(w),
     ],
   },
   {
-    '{} is back.': (w, away) => [w.is(w.at, 'fault', heal), wasAway(w) === away],
-    'Its log ends at {}.': (w, index) => w.top(wasAway(w)).index === number(index),
+    '{} is back.': (w, away) => [w.is(w.at, 'fault', heal), lastPartitioned(w) === away],
+    'Its log ends at {}.': (w, index) => w.top(lastPartitioned(w)).index === number(index),
     'The leader has committed {} entries, and its log begins at {}.': (w, commit, first) => [
       w.state(w.leader()).commit === number(commit),
       savedAt(w, w.at) - kept(w) + 1 === number(first),
     ],
-    'The follower refuses the next append and says where its log ends.': (w) =>
-      w.during(`${wasAway(w)} send MsgAppResp reject=1 hint=${w.top(wasAway(w)).index}`),
+    'The follower rejects the next append and reports where its log ends.': (w) =>
+      w.during(`${lastPartitioned(w)} send MsgAppResp reject=1 hint=${w.top(lastPartitioned(w)).index}`),
     '{} sends a fresh snapshot: the state after entry {}, instead of the entries up to there.': (
       w,
       it,
       index,
     ) => [w.is(w.shown, `${it} send MsgSnap`), w.state(it, w.shown).applied === number(index)],
-    'The writes of the clients go on meanwhile.': (w) =>
+    'Clients continue to write meanwhile.': (w) =>
       w.all('return ok', put, w.shown, w.next('snapshotInstalled')).length,
   },
   {
-    'The snapshot has arrived at {}, which has a database and a log of its own.': (w, it) => [
+    'The snapshot has arrived at {}, which has its own database and log.': (w, it) => [
       w.is(w.at, `${it} deliver MsgSnap`),
       w.before(`${it} write`, /snap\/db$/),
       w.top(it).index,
     ],
-    '{} was at entry {} and is at {} now, in one step, with every key as it was then.': (w, it, was, is) => [
+    '{} jumps from entry {} to entry {} in one step, with every key as of that entry.': (w, it, was, is) => [
       w.top(it).index === number(was),
       !w.during(`${it} apply`),
       w.is(
@@ -750,13 +768,13 @@ const snapshot: Sentences[] = [
         `${it} snapshotInstalled index=${is} revision=${w.arg(w.last(`${w.leader()} apply index=${is}`), 'revision')}`,
       ),
     ],
-    'First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.':
+    'It syncs the snapshot file first and then records it in the WAL, so a restart can recover from a crash between the two.':
       (w) => w.next(`${w.laneName(w.at)} syncDone`, /snap/) < w.next(`${w.laneName(w.at)} write`, /wal/),
   },
   {
-    'Meanwhile the leader has gone on writing.': (w) =>
+    'Meanwhile the leader has appended more entries.': (w) =>
       w.top(w.leader()).index > w.arg(w.last('snapshotInstalled'), 'index'),
-    'As appends: those entries are still there.': (w) => [
+    'It gets them as appends, because the leader still has them.': (w) => [
       w.ms(w.last(`${w.laneName(w.at)} deliver MsgApp`), w.at) === 0,
       w.all('send MsgSnap').length === 1,
     ],
@@ -765,49 +783,54 @@ const snapshot: Sentences[] = [
       w.role(it, w.shown) === 'follower',
     ],
   },
-  { 'A snapshot is a log that was cut short: the state instead of the way to it.': general },
+  { 'A snapshot replaces a prefix of the log with the state that those entries produced.': general },
 ];
 
-const isRequested = (w: Witness, request: string, name: string): boolean =>
+const isRequested = (w: RunQuery, request: string, name: string): boolean =>
   w.is(w.at, 'fault', new RegExp(`"${request}","member":${name.slice(1)}\\b`));
 
-const membership: Sentences[] = [
+const membership: StatementChecks[] = [
   {
-    'Three members; {} is to join.': (w, it) => [w.before('boot') === 3, isRequested(w, 'addLearner', it)],
-    'It is added as a learner: it gets the log, but has no vote.': (w) => [
+    'The cluster has three members, and {} is about to join.': (w, it) => [
+      w.before('boot') === 3,
+      isRequested(w, 'addLearner', it),
+    ],
+    'It is added as a learner: it receives the log, but has no vote.': (w) => [
       w.during('log', /voters=\(1 2 3\) learners=\(4\)/),
       w.during('n4 append'),
     ],
     'Its log is empty.': (w) => w.top('n4').index === 0,
     'Two: learners don’t count.': general,
-    'A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed.':
+    'A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits.':
       general,
-    '{} starts, gets everything, and costs nobody anything.': (w, it) => [
+    '{} starts and catches up without affecting clients.': (w, it) => [
       w.during(`${it} boot`),
       w.after(`${it} apply index=${w.top(w.leader()).index}`),
       w.during('invoke') === w.during('invoke ok'),
     ],
   },
   {
-    'Now {} is to be promoted.': (w, it) => isRequested(w, 'promoteMember', it),
-    'When it has caught up.': (w) => w.top('n4').index >= w.state(w.leader()).commit,
-    'The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three.':
+    'Now an operator requests the promotion of {}.': (w, it) => isRequested(w, 'promoteMember', it),
+    'The leader accepts once the learner has caught up.': (w) =>
+      w.top('n4').index >= w.state(w.leader()).commit,
+    'The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three.':
       (w) => [w.during('n4 append'), w.ms(w.next('n4 log', /voters=\(1 2 3 4\)/)) === 0],
-    'One member at a time: then every majority of before shares a member with every majority of after.':
-      general,
+    'Changing one member at a time ensures that every old majority overlaps every new majority.': general,
   },
   {
-    'Somebody asks to remove {}, and that is the leader itself, of term {}.': (w, it, own) => [
+    'An operator requests the removal of {}, which is the leader of term {}.': (w, it, own) => [
       isRequested(w, 'removeMember', it),
       w.leader() === it,
       w.term(it) === number(own),
     ],
-    'It replicates the entry that removes it, and when that is committed it is no member any more.': (w) => [
+    'The leader replicates the entry that removes it, and leaves the cluster once that entry is committed.': (
+      w,
+    ) => [
       w.during(`${w.leader()} send MsgApp entries=1`),
       w.during(`${w.leader()} log`, /voters=\(2 3 4\)/),
       w.leader() === 'n1',
     ],
-    '{} after the request {} leads the three that are left, a machine that was not even there at the beginning.':
+    '{} after the request, {} leads the three remaining members, although it was not in the original cluster.':
       (w, time, it) => [
         w.time() === time,
         w.leader(w.shown) === it,
@@ -815,132 +838,135 @@ const membership: Sentences[] = [
       ],
   },
   {
-    'A membership change is an entry of the log.': general,
-    'One at a time, and learners first.': general,
+    'A membership change is a log entry.': general,
+    'Change one member at a time, and add new members as learners first.': general,
   },
 ];
 
 // --- clients
 
-const readIndex: Sentences[] = [
+const readIndex: StatementChecks[] = [
   {
-    'The program has an injected bug (local-reads): a member answers a read from its own state.': (w) => [
+    'The program has an injected bug (local-reads): a member serves reads from its local state.': (w) => [
       hasBug(w, 'local-reads'),
       !w.before('send MsgReadIndex'),
     ],
-    'Three clients write x, three read it.': (w) =>
+    'Three clients write x, and three read it.': (w) =>
       [/^put x /, /^get x /].map(
-        (words) => kinds(w.all('invoke', words, -1, w.at).map((each) => w.laneName(each))) === 3,
+        (pattern) => kinds(w.all('invoke', pattern, -1, w.at).map((each) => w.laneName(each))) === 3,
       ),
-    'Now a follower is cut off from the other members, but not from its clients.': (w) => [
+    'Now a follower is partitioned from the other members, but not from its clients.': (w) => [
       w.role(w.cutOff()) === 'follower',
       w.during(`${w.cutOff()} requestDeliver`),
     ],
-    'A client asks it for x.': (w) => w.during(`invoke via=${w.cutOff()}`, /^get x /),
-    'get x = {}, {} after the partition, as quick as always.': (w, value, time) => [
+    'A client reads x from that follower.': (w) => w.during(`invoke via=${w.cutOff()}`, /^get x /),
+    'get x = {}, {} after the partition, with the usual latency.': (w, value, time) => [
       w.text(w.shown) === `get x -> = ${value}`,
       w.via(w.shown) === w.cutOff(),
       w.time() === time,
       w.ms(w.run.trace.causes[w.shown]) < 5,
     ],
-    'Nothing about the answer shows that it is old.': (w) => [
+    'Nothing in the response shows that the value is stale.': (w) => [
       w.is(w.shown, 'return ok'),
       w.arg(w.shown, 'revision') < w.arg(w.last('return ok', put, w.shown), 'revision'),
     ],
   },
   {
-    'The checker says: {}.': (w, sentence) => [
-      w.run.operations.byId(w.arg(w.last('return', get), 'operation'))?.illegal?.message === sentence,
-      /^get.* after put/.test(sentence),
+    'The checker reports: {}.': (w, message) => [
+      w.run.operations.byId(w.arg(w.last('return', get), 'operation'))?.illegal?.message === message,
+      /^get.* after put/.test(message),
     ],
     'Yes.': general,
-    'While two operations overlap either may come first.': general,
-    'But this write’s client had its answer before the read began: whoever is told “done” must find it done, wherever they ask.':
+    'Two concurrent operations may take effect in either order.': general,
+    'But this write was acknowledged before the read began, so the read must see it, whichever member serves it.':
       (w) => w.last('return ok', put) < (w.run.trace.causes[w.last('return', get)] as number),
   },
   {
-    'The same scenario without the bug.': (w) => isSameScenario(w, 'local-reads'),
-    '{} has been asked for x, and asks the leader: up to which index must I have applied to answer this?': (
+    'This is the same scenario without the bug.': (w) => isSameScenario(w, 'local-reads'),
+    '{} has received a read of x, and asks the leader which index it must apply before it responds.': (
       w,
       it,
     ) => [w.is(w.at, `${it} send MsgReadIndex to=${w.leader()}`), w.before(`invoke via=${it}`, /^get x /)],
-    'A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know.':
+    'The leader sends a round of heartbeats: if a majority still follows it, no other leader can have committed a newer entry.':
       (w) => [
         w.during('send MsgHeartbeat') === 2,
         w.next('deliver MsgHeartbeatResp') < w.next('send MsgReadIndexResp'),
       ],
-    'That takes {}, and adds nothing to the log.': (w, time) => [w.time() === time, !w.during('append')],
-    'Then the member waits until it has applied that far, and answers.': (w) =>
+    'That takes {} and adds nothing to the log.': (w, time) => [w.time() === time, !w.during('append')],
+    'Then the member waits until it has applied that index, and responds.': (w) =>
       w.state(w.laneName(w.at), w.next(`${w.laneName(w.at)} responseSend`)).applied >=
       w.arg(w.next('send MsgReadIndexResp'), 'index'),
   },
   {
-    'The follower is cut off as before, and a client asks it for x.': (w) => [
-      w.cutOff() === w.other(0, 'fault', cut).cutOff(),
+    'The follower is partitioned as before, and a client reads x from it.': (w) => [
+      w.cutOff() === w.other(0, 'fault', partition).cutOff(),
       w.is(w.at, `invoke via=${w.cutOff()}`, /^get x /),
     ],
-    'Nothing ({}): who can’t know does not say.': (w, result) => [
-      w.text(w.shown).endsWith(result),
-      !w.is(w.shown, 'return ok'),
-    ],
-    'The client may ask another member.': general,
-    'This is what “consistent” costs in a partition, and etcd pays this price.': general,
-    'Whoever wants the quick old answer can ask for it (serializable).': general,
+    'The read returns no value ({}), because the follower can’t confirm that its state is current.': (
+      w,
+      result,
+    ) => [w.text(w.shown).endsWith(result), !w.is(w.shown, 'return ok')],
+    'The client can retry on another member.': general,
+    'In a partition, etcd gives up availability to stay consistent.': general,
+    'A client that accepts stale values can request a serializable read instead.': general,
   },
   { 'A linearizable read must involve a quorum, not just one member.': general },
 ];
 
 const renew = /^renew lease/;
 
-const lease: Sentences[] = [
+const lease: StatementChecks[] = [
   {
-    'c1 is granted a lease of 2 s, and puts the key “lock” under it.': (w) => [
+    'c1 is granted a lease of 2 s, and attaches the key “lock” to it.': (w) => [
       w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
       w.during('c1 return ok', /^put lock .* with lease/),
     ],
-    'The key lives as long as the lease.': general,
-    'Every 0.67 s: if one renewal is lost, the next still comes in time.': (w) =>
+    'The key exists as long as the lease does.': general,
+    'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time.': (w) =>
       within(w.ms(w.next('return', renew), w.last('invoke', renew, w.shown)), 665, 675),
-    'A connection proves nothing; only the leader’s clock and a renewal that reached it do.': general,
+    'An open connection does not keep a lease alive: only a renewal that reaches the leader does.': general,
   },
   {
-    'c1 is cut off from every member.': (w) => w.cutOff() === 'c1',
-    'c2 watches the key and waits for its turn.': (w) => [
+    'c1 is partitioned from every member.': (w) => w.cutOff() === 'c1',
+    'c2 watches the key and waits to acquire the lock.': (w) => [
       w.before('c2 watched', /"key":"lock"/),
       !w.before('c2 invoke'),
     ],
-    'The leader counts.': (w) => [w.laneName(w.next('append')) === w.leader(), !w.during('send MsgProp')],
-    '{} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.':
+    'The leader tracks the expiry.': (w) => [
+      w.laneName(w.next('append')) === w.leader(),
+      !w.during('send MsgProp'),
+    ],
+    '{} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision.':
       (w, time) => [
         w.time(w.last('return ok', renew, w.end)) === time,
-        w.is(w.shown, 'c2 watched', /delete lock/),
+        w.is(w.shown, 'c2 watched', /"delete","key":"lock"/),
         w.after(`apply index=${w.top(w.leader(), w.shown).index} revision=${w.arg(w.shown, 'revision')}`) ===
           3,
       ],
   },
   {
     'c2 puts the key.': (w) => w.is(w.at, 'c2 invoke ok', /^put lock/),
-    'c1 is still running, somewhere, and hears nothing.': (w) => [
+    'c1 is still running, but receives no responses.': (w) => [
       w.cutOff() === 'c1',
       !w.before('c1 crash'),
-      w.last('c1 responseDeliver') < w.last('fault', cut),
+      w.last('c1 responseDeliver') < w.last('fault', partition),
     ],
-    'Silence is an answer.': general,
-    'Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works at the same time as the next holder.':
+    'Without a response, c1 must assume that the lease has expired.': general,
+    'The outcome of its last renewal is unknown, so if it kept working it could overlap with the next holder.':
       (w) => w.is(w.last('c1 return', renew, w.shown), 'return unknown'),
-    'What is written under a lock should name the lock’s revision, so that late writes can be refused.':
+    'Writes under a lock should include the lock’s revision as a fencing token, so that late writes can be rejected.':
       general,
   },
   {
-    'A lease is a guarantee with a clock on both sides: the holder must stop before the giver takes back.':
+    'A lease depends on clocks on both sides: the holder must stop working before the cluster revokes it.':
       general,
   },
 ];
 
-const keysPut = (w: Witness): number =>
+const keysPut = (w: RunQuery): number =>
   kinds(w.all('return ok', put, w.at - 1, w.shown).map((each) => w.text(each).split(' ')[1]));
 
-const quota: Sentences[] = [
+const quota: StatementChecks[] = [
   {
     'A client writes 1,000 bytes at a time, to forty keys in turn.': (w) => [
       keysPut(w) === 40,
@@ -949,19 +975,19 @@ const quota: Sentences[] = [
           .all('invoke', undefined, w.at, w.shown)
           .filter((each) => /= x{1000}"|"x{1000}"/.test(w.run.trace.text(each, 3))).length,
     ],
-    'All present values together are 40 KB.': (w) => keysPut(w) * 1000 === 40_000,
-    'The members refuse to let their databases grow beyond 160 KB (etcd’s default: 2 GB).': (w) =>
+    'The current values total 40 KB.': (w) => keysPut(w) * 1000 === 40_000,
+    'Each member limits its database to 160 KB (etcd’s default is 2 GB).': (w) =>
       settings(w)['quotaBytes'] === 160 * 1024,
     'After {} writes: “{}”.': (w, writes, result) => [
       w.before('return ok', put) + w.during('return ok', put) === number(writes),
       w.text(w.shown).endsWith(result),
       result.includes('space exceeded'),
     ],
-    'The history is there so that watches can go on and reads can look back.': general,
-    'Somebody must say how far back is enough.': general,
+    'etcd keeps old revisions so that watches can resume and clients can read past states.': general,
+    'An operator or an auto-compaction policy must decide how many to keep.': general,
   },
   {
-    'One member’s refusal has become an alarm, by way of the log: no member takes writes that need room, or they would come to differ.':
+    'One member’s rejection has raised an alarm through the log: every member now rejects writes that need space, so the replicas stay identical.':
       (w) => {
         const refusal = w.last('invoke', /space exceeded/);
         return [
@@ -970,20 +996,20 @@ const quota: Sentences[] = [
           w.all('return ok', put, refusal, w.next('return', /^alarm/)).length === 0,
         ];
       },
-    'Reading needs no room, and deleting and compacting are the way out.': (w) => [
+    'Reads need no space, and deletes and compactions are needed to recover.': (w) => [
       w.is(w.shown, 'return ok', /^range/),
       w.next('return ok', /^compact/) < w.next('invoke', /^alarm/),
     ],
-    'The alarm stops what grows.': general,
+    'The alarm blocks only requests that grow the database.': general,
   },
   {
-    'A person deletes the keys.': (w) => [
+    'An operator deletes the keys.': (w) => [
       w.is(w.at, 'invoke ok', /^delete big/),
       w.run.trace.text(w.next('return'), 3) === '{"deleted":40}',
     ],
-    'Deleting adds a revision that says so.': (w) =>
+    'A delete only adds a tombstone at a new revision.': (w) =>
       w.arg(w.next('return'), 'revision') === w.state(w.leader()).revision + 1,
-    'Compacting throws the old revisions away, which leaves free pages in the file; defragmenting rewrites the file without them, on one member after the other, while that one does nothing else.':
+    'Compaction discards old revisions and leaves free pages in the file, and defragmentation then rewrites the file on each member in turn, blocking that member meanwhile.':
       (w) => [
         w.next('return ok', /^compact/) < w.next('invoke', /^defragment/),
         w
@@ -1002,8 +1028,8 @@ const quota: Sentences[] = [
           40_000,
         );
       }),
-    'The alarm is part of the replicated state and stays until somebody takes it back.': general,
-    '{} later it has been taken back, and the next put is stored.': (w, time) => [
+    'The alarm is part of the replicated state, and stays until an operator disarms it.': general,
+    '{} later it has been disarmed, and the next put succeeds.': (w, time) => [
       w.time() === time,
       w.during('return ok', /^alarm/),
       w.is(w.shown, 'return ok', put),
@@ -1011,30 +1037,30 @@ const quota: Sentences[] = [
     ],
   },
   {
-    'Delete, compact, defragment, disarm.': general,
-    'The quota protects the members from each other’s growth, not from yours.': general,
+    'To recover: delete, compact, defragment and disarm.': general,
+    'The quota protects the cluster from running out of space, but does not clean up your data.': general,
   },
 ];
 
 // --- watches
 
 const [events, resumed] = [/"events"/, /"resumed"/];
-const lastReceived = (w: Witness): number => w.arg(w.last('c2 watched', events), 'revision');
-const receivedCount = (w: Witness, after: number, last: number): number =>
+const lastReceived = (w: RunQuery): number => w.arg(w.last('c2 watched', events), 'revision');
+const receivedCount = (w: RunQuery, after: number, last: number): number =>
   w.all('c2 watched', events, after, last).reduce((sum, each) => sum + w.arg(each, 'count'), 0);
 
 /**
  * A trace does not record which member serves a stream, so the checks infer it from the crash that breaks the
  * stream.
  */
-const watch: Sentences[] = [
+const watch: StatementChecks[] = [
   {
-    'c1 writes, c2 watches.': (w) => [
+    'c1 writes, and c2 watches.': (w) => [
       w.before('c1 return ok', put),
       w.is(w.at, 'c2 watched'),
       !w.before('c2 invoke'),
     ],
-    'What c2 has just heard is revision {}: every write raises it by one, the same on all members.': (
+    'c2 has just received revision {}: every write increments the revision, identically on all members.': (
       w,
       revision,
     ) => [
@@ -1042,185 +1068,191 @@ const watch: Sentences[] = [
       receivedCount(w, -1, w.at) === number(revision) - 1,
       kinds(w.all(`apply revision=${revision}`).map((each) => w.arg(each, 'index'))) === 1,
     ],
-    'One number.': general,
-    'Now it is {}; a watch that begins at {} has nothing twice and misses nothing.': (w, now, next) => [
+    'A single number is enough.': general,
+    'It is now {}, so a watch that starts at {} has no duplicates and no gaps.': (w, now, next) => [
       w.is(w.shown, `c2 watched revision=${now}`),
       number(next) === number(now) + 1,
     ],
   },
   {
-    'c2 has its stream with {}.': (w, it) => [
+    'The watch stream of c2 is served by {}.': (w, it) => [
       w.laneName(w.at) === it,
       !w.before('c2 watched', resumed),
       w.during('c2 watched', resumed),
     ],
     'Now the process of {} is killed.': (w, it) => w.is(w.at, `${it} crash`),
-    'Its machine goes on running.': (w) => w.is(w.last('fault'), 'fault', /"keep","closes":true/),
-    'The machine closes the connections of a process that is gone.': general,
-    'Only {} after the crash c2 has a new stream with another member, from the revision after the last one.':
-      (w, time) => [
-        w.time() === time,
-        w.is(w.shown, `c2 watched revision=${lastReceived(w) + 1}`, resumed),
-        w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
-      ],
+    'Its machine keeps running.': (w) => w.is(w.last('fault'), 'fault', /"keep","closes":true/),
+    'The operating system closes the connections of a process that has exited.': general,
+    'Only {} after the crash, c2 has a new stream to another member, starting after its last revision.': (
+      w,
+      time,
+    ) => [
+      w.time() === time,
+      w.is(w.shown, `c2 watched revision=${lastReceived(w) + 1}`, resumed),
+      w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
+    ],
   },
   {
-    'Now c2 listens to {}.': (w, it) => [
+    'Now c2 is connected to {}.': (w, it) => [
       w.laneName(w.at) === it,
       w.ms(w.last('c2 watched', events), w.at) < 200,
       w.during('c2 watched', resumed),
     ],
-    'That whole machine dies, and says nothing to anybody.': (w) =>
+    'That whole machine dies without closing its connections.': (w) =>
       w.is(w.last('fault'), 'fault', /"crash".*"drop"\}/),
-    'The other two elect a new leader, and c1 writes on.': (w) => [
+    'The other two elect a new leader, and c1 keeps writing.': (w) => [
       w.during('role leader') === 1,
       w.leader(w.shown) !== w.laneName(w.at),
       w.during('c1 return ok', put),
     ],
-    'Nothing comes any more, until its library gives the connection up after 2 s.': (w) => [
+    'Nothing arrives until the client library times out the connection after 2 s.': (w) => [
       !w.during('c2 watched', events),
       within(w.ms(), 1950, 2050),
     ],
-    '{} after the crash it has a new stream with another member.': (w, time) => [
+    '{} after the crash, c2 has a new stream to another member.': (w, time) => [
       w.time() === time,
       w.is(w.shown, 'c2 watched', resumed),
     ],
   },
   {
     'Meanwhile c1 has written more.': (w) => w.arg(w.last('c1 return ok', put), 'revision') > lastReceived(w),
-    'A member knows nothing of the watches that another one had.': general,
-    '{} changes at once, up to revision {}.': (w, count, revision) => [
+    'Members do not share the state of their watches.': general,
+    'It gets {} changes in one batch, up to revision {}.': (w, count, revision) => [
       w.is(w.shown, `c2 watched count=${count} revision=${revision}`),
       lastReceived(w) + number(count) === number(revision),
     ],
-    'Every member has every revision until it is compacted, so it does not matter where one asks.': general,
-    'Had somebody compacted them away, c2 would be told so, instead of missing them silently.': general,
+    'Every member keeps every revision until it is compacted, so any member can serve the watch.': general,
+    'If those revisions had been compacted, c2 would get an error instead of silently missing them.': general,
   },
   {
-    'A position in a history that all members share is worth more than a connection to one of them.': general,
+    'A revision is a position in a history that all members share, so a watch does not depend on one connection.':
+      general,
   },
 ];
 
-const noted = (w: Witness, event: number, field: string): number =>
+const noted = (w: RunQuery, event: number, field: string): number =>
   Number(new RegExp(`"${field}":(\\d+)`).exec(w.text(event))?.[1]);
 const [slowReceives, slowRequests] = [/^c6 v2-watch-event/, /^c6 v2-watch-request/];
 
-const v2Watch: Sentences[] = [
+const v2Watch: StatementChecks[] = [
   {
-    'c6 runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after.':
+    'c6 runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change.':
       (w) => [
         w.is(w.last('note', slowRequests), 'note', /"key":"\/d\/x".*"stream":false/),
         noted(w, w.last('note', slowRequests), 'waitIndex') ===
           noted(w, w.last('note', slowReceives, w.at - 1), 'index') + 1,
       ],
-    'It has just heard of change {}, and that keeps it busy for eleven seconds.': (w, index) => [
+    'It has just received change {}, and takes eleven seconds to process it.': (w, index) => [
       w.is(w.at, 'note', slowReceives),
       noted(w, w.at, 'index') === number(index),
       w.ms(w.at, w.next('note', slowRequests)) === 11_000,
     ],
-    'The others go on writing.': (w) => w.during('commit'),
-    'A ring of 1,000 changes.': general,
-    '{} later c4, which listens all the time, hears of change {}.': (w, time, index) => [
+    'The other clients keep writing.': (w) => w.during('commit'),
+    'It keeps a ring buffer of 1,000 changes.': general,
+    '{} later c4, which watches continuously, receives change {}.': (w, time, index) => [
       w.time() === time,
       w.is(w.shown, 'note', /^c4 v2-watch-event/),
       noted(w, w.shown, 'index') === number(index),
     ],
-    'It has taken the place of the one that c6 needs next, however much disk there is.': (w) =>
+    'That change has overwritten the one that c6 needs next, regardless of free disk space.': (w) =>
       noted(w, w.shown, 'index') === noted(w, w.next('note', slowRequests), 'waitIndex') + 1000,
   },
   {
-    'c6 has done its work and asks for the change after the last one that it heard of.': (w) => [
+    'c6 has finished its work and requests the change after the last one that it received.': (w) => [
       w.is(w.shown, 'note', slowRequests),
       noted(w, w.shown, 'waitIndex') === noted(w, w.last('note', slowReceives), 'index') + 1,
     ],
     'Error 401: “the event in requested index is outdated and cleared”.': (w) =>
       noted(w, w.shown, 'refused') === 401,
-    'It asked for {}, and the member is at {}.': (w, asked, is) => [
-      noted(w, w.shown, 'waitIndex') === number(asked),
+    'It requested index {}, and the member is at {}.': (w, requested, is) => [
+      noted(w, w.shown, 'waitIndex') === number(requested),
       noted(w, w.shown, 'etcdIndex') === number(is),
     ],
-    'It is told, at least.': (w) => w.after('note', /^c6 v2-watch-cleared/),
+    'At least the loss is reported.': (w) => w.after('note', /^c6 v2-watch-cleared/),
   },
   {
-    'It does what etcd’s documentation tells it to: it reads what the key is now, and watches on from the index at which it was refused.':
+    'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.':
       (w) => [
         w.during('note', /^c6 .*"get"/i),
         noted(w, w.shown, 'waitIndex') === noted(w, w.at, 'etcdIndex') + 1,
       ],
     'Its next watch begins at {}.': (w, index) =>
       noted(w, w.next('note', slowRequests), 'waitIndex') === number(index),
-    'While it was away /d/x changed {} times that c4 has heard of.': (w, times) =>
+    'While it was busy, /d/x changed {} times, as observed by c4.': (w, times) =>
       w
         .all('note', /^c4 v2-watch-event.*?"node":\{"key":"\/d\/x"/)
         .filter((each) =>
           within(noted(w, each, 'index'), noted(w, w.at, 'waitIndex'), noted(w, w.at, 'etcdIndex')),
         ).length === number(times),
-    'c6 will not hear of one.': (w) =>
+    'c6 will not receive any of those changes.': (w) =>
       w
         .all('note', slowReceives, w.at)
         .every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
   },
   {
-    'Another run, another API.': (w) => w.all('note', /v2-watch/).length === 0,
-    'c1 makes 1,200 changes by v3, c2 watches them and was cut off early.': (w) => [
+    'This run uses the v3 API.': (w) => w.all('note', /v2-watch/).length === 0,
+    'c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early.': (w) => [
       w.before('c1 return ok', /^txn/) * 20 === 1200,
-      wasAway(w) === 'c2',
+      lastPartitioned(w) === 'c2',
       within(receivedCount(w, -1, w.at), 1, 199),
     ],
     'Now it can reach the members again, and has missed more than 1,000 changes, too.': (w) => [
       w.is(w.at, 'fault', heal),
       1200 - receivedCount(w, -1, w.at) > 1000,
     ],
-    '{} events, from the revision after the last one that it heard of.': (w, count) => [
+    'It gets {} events, starting after the last revision that it received.': (w, count) => [
       receivedCount(w, w.at, w.shown) === number(count),
-      /@(\d+)/.exec(w.text(w.shown))?.[1] === String(lastReceived(w) + 1),
+      /"revision":(\d+)/.exec(w.text(w.shown))?.[1] === String(lastReceived(w) + 1),
     ],
-    'A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.':
+    'A v3 watch reads from the store’s history instead of a bounded queue, and v3 keeps every revision until it is compacted.':
       general,
   },
   {
-    'A bounded buffer of events is lost by the slow.': general,
-    'A history with numbers can be read by anybody until it is thrown away on purpose.': general,
+    'A slow consumer loses events from a bounded buffer.': general,
+    'Any client can read a numbered history until it is explicitly compacted.': general,
   },
 ];
 
 // --- other systems
 
-const redis: Sentences[] = [
+const redis: StatementChecks[] = [
   {
-    'The first cluster is etcd, the second is Redis with Sentinel.': (w) => [
+    'The first cluster is etcd, and the second is Redis with Sentinel.': (w) => [
       isEtcd(w),
       w.other(1, 'boot').after('invoke', /sentinel/),
     ],
-    'In both, the machine that leads has just been cut off from the other two, together with the client c1.':
-      (w) => [w, w.other(1, 'note', /^c1 writes/)].map((each) => each.cutOff() === `${each.leader()} c1`),
+    'In both, the leader and the client c1 have just been partitioned from the other two machines.': (w) =>
+      [w, w.other(1, 'note', /^c1 writes/)].map((each) => each.cutOff() === `${each.leader()} c1`),
     'Now c1 writes x.': (w) => w.during('c1 invoke', /^put x /),
-    'etcd says yes only when a majority has the write on its disks.': general,
-    'No majority can be reached from here, so c1 waits in vain.': (w) => [
+    'etcd acknowledges a write only when a majority has it on disk.': general,
+    'This leader can’t reach a majority, so the request from c1 times out.': (w) => [
       !w.during(`deliver from=${w.leader()}`),
       w.during('c1 return unknown', /no response/),
     ],
   },
   {
     'Redis calls its leader the primary.': general,
-    'It answers first, and copies to its replicas afterwards.': general,
-    'c1 has its answer after {}.': (w, time) => [w.during('c1 return ok', /"set", "x"/), w.time() === time],
-    'No other machine has heard of x.': (w) => !w.during(`deliver from=${w.leader()}`),
+    'The primary responds first, and replicates asynchronously.': general,
+    'c1 gets its acknowledgement after {}.': (w, time) => [
+      w.during('c1 return ok', /"set", "x"/),
+      w.time() === time,
+    ],
+    'No other machine has received x.': (w) => !w.during(`deliver from=${w.leader()}`),
   },
   {
     'Meanwhile the other two have chosen a new primary.': (w) => [
       w.inRole('leader').length === 2,
-      !wasAway(w).includes(w.leader()),
+      !lastPartitioned(w).includes(w.leader()),
     ],
     'Now the partition heals, and a little later c2 reads x.': (w) => [
       w.is(w.at, 'fault', heal),
       w.during('c2 invoke', /"get", "x"/),
     ],
-    'The old primary becomes a replica and takes a whole copy from the new one.': (w) => [
-      w.during(`${wasAway(w).slice(0, 2)} role follower`),
-      w.during(`${wasAway(w).slice(0, 2)} log`, new RegExp(`full resync from ${w.leader()}`)),
+    'The old primary becomes a replica and does a full resync from the new one.': (w) => [
+      w.during(`${lastPartitioned(w).slice(0, 2)} role follower`),
+      w.during(`${lastPartitioned(w).slice(0, 2)} log`, new RegExp(`full resync from ${w.leader()}`)),
     ],
-    'x is gone, though c1 was told that it is stored.': (w) => [
+    'x is lost, although the write from c1 was acknowledged.': (w) => [
       w.before('note', /^c1 stored true/),
       w.is(w.shown, 'note', /^c2 found false/),
     ],
@@ -1228,96 +1260,97 @@ const redis: Sentences[] = [
   {
     'Neither system has x.': (w) =>
       [0, 1].map((run) => w.other(run, 'boot').after('note', /^c2 found false/)),
-    'etcd never said that it had; Redis did.': (w) =>
+    'etcd never acknowledged the write, but Redis did.': (w) =>
       [0, 1].map((run) => w.other(run, 'boot').after('note', /^c1 stored true/)).join() === '0,1',
-    '“npx detcd compare failover” counts this for all systems.': general,
+    '“npx detcd compare failover” measures this for every system.': general,
   },
 ];
 
-const isHeldUp = (w: Witness, server: string): boolean =>
+const isHeldUp = (w: RunQuery, server: string): boolean =>
   w.is(
     w.last('fault', /"hold"|"heal"/),
     'fault',
     new RegExp(`"hold","from":.${w.leader().slice(1)}.,"to":.${server.slice(1)}.`),
   );
 
-const zookeeper: Sentences[] = [
+const zookeeper: StatementChecks[] = [
   {
-    'A majority has x, and c1 has been told so.': (w) => [
+    'A majority has x, and c1 has its acknowledgement.': (w) => [
       w.before('c1 return ok', /create.*\/x/),
       kinds(w.all('syncDone', undefined, w.last('c1 invoke'), w.at).map((each) => w.laneName(each))) === 2,
     ],
-    'But what the leader sends to the server of c2 is held up on its way.': (w) =>
+    'But the leader’s messages to the server that c2 uses are delayed.': (w) =>
       isHeldUp(w, w.via(w.next('c2 invoke'))),
     'Now c2 reads x.': (w) => w.during('c2 invoke', /"get".*\/x/),
-    'A ZooKeeper server answers reads from what it has, and asks nobody.': (w) =>
+    'A ZooKeeper server serves reads from its local state, without contacting the leader.': (w) =>
       w.ms(w.next('requestDeliver from=c2'), w.next('responseSend to=c2')) === 0,
-    'That is allowed: each client sees changes in their order, but not always the newest.': passed,
+    'That is allowed: each client sees changes in order, but not always the newest.': passed,
   },
   {
     'c2 tries again.': (w) => w.during('c2 invoke', /"get".*\/x/),
     'This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.': (w) =>
       w.is(w.at, 'c2 invoke', /"sync"/),
-    'The answer takes {}: until the leader’s messages come through.': (w, time) => [
+    'The response takes {}, until the leader’s messages arrive.': (w, time) => [
       w.time() === time,
       w.next(`${w.via(w.at)} deliver from=${w.leader()}`) < w.next('c2 return'),
       w.ms(w.next('fault', heal)) < 10,
     ],
-    'Then x is there.': (w) => w.is(w.shown, 'note', /^c2 found true/),
+    'Then the read finds x.': (w) => w.is(w.shown, 'note', /^c2 found true/),
   },
   {
     'The second cluster is etcd.': isEtcd,
-    'Here, too, c1 has been told that x is stored, and the leader’s messages to the server of c2 are held up.':
+    'Here too, the write of x by c1 is acknowledged, and the leader’s messages to the server that c2 uses are delayed.':
       (w) => [w.before('c1 return ok', /^put x /), isHeldUp(w, w.via(w.at))],
-    'c2 reads x in the usual way.': (w) => w.is(w.at, 'c2 invoke', /^get x /),
-    'Before every read the follower asks the leader how far it has to catch up.': (w) =>
+    'c2 reads x with the default options.': (w) => w.is(w.at, 'c2 invoke', /^get x /),
+    'Before every read, the follower asks the leader which index it must apply first.': (w) =>
       w.during(`${w.via(w.at)} send MsgReadIndex to=${w.leader()}`),
-    'So the answer takes {}, like ZooKeeper’s with a sync.': (w, time) => {
+    'So the response takes {}, as in ZooKeeper with a sync.': (w, time) => {
       const other = w.other(0, 'invoke', /"sync"/);
       return [w.time() === time, Math.abs(w.ms() - other.ms(other.at, other.next('c2 return'))) < 20];
     },
   },
   {
-    'A read is quick or new.': general,
-    'ZooKeeper gives the quick one unless it is asked otherwise, etcd the new one.': general,
+    'A read can be local and fast, or guaranteed to be current.': general,
+    'ZooKeeper defaults to the fast read, and etcd to the current one.': general,
   },
 ];
 
-const statusOf = (w: Witness): RegExp =>
+const statusOf = (w: RunQuery): RegExp =>
   new RegExp(`"status", "startTs": ${w.text(w.at).split(' ')[2]}\\}.*"result": \\{\\}`);
 
-const multiraft: Sentences[] = [
+const multiraft: StatementChecks[] = [
   {
-    'As in TiKV and CockroachDB, the keys here are cut into ranges, and each range is a raft group.': general,
-    'The first range has grown, and c1, which places ranges, tells it to split.': (w) => [
+    'As in TiKV and CockroachDB, the keys here are divided into ranges, and each range is a Raft group.':
+      general,
+    'The first range has grown, so c1, which manages range placement, requests a split.': (w) => [
       w.is(w.at, 'c1 invoke ok', /split/),
       w.before('invoke', /split/) === 1,
     ],
-    '{} has won it.': (w, it) => [
+    '{} has won the election.': (w, it) => [
       w.is(w.shown, `${it} log`, /^leads the ranges from .*"\w"/),
       w.during('log', /MsgVote of "\w"/),
     ],
-    'From now on the two halves have logs of their own, and can move to different machines.': general,
-    'So more machines can take more writes.': general,
+    'From now on the two halves have separate logs, and can move to different machines.': general,
+    'So adding machines increases write throughput.': general,
   },
   {
-    'A transfer locks two accounts, and commits by one entry at the first of them.': general,
-    '{} has met such a lock, and has asked ten times whether that entry is there.': (w, it) => [
+    'A transfer locks two accounts, and commits by writing a commit record at the first one.': general,
+    '{} has hit such a lock, and has checked ten times for the commit record.': (w, it) => [
       w.before(`${it} return`, /"lock"/),
       w.before(`${it} return ok`, statusOf(w)) === 10,
     ],
-    'It is not.': (w) => w.is(w.last(`${w.text(w.at).slice(0, 2)} return`), 'return ok', statusOf(w)),
-    'Whichever comes first in that range’s log stays, the commit or the rollback.': general,
-    'If the other client wakes up and commits, it is told that it is too late.': general,
+    'There is none.': (w) => w.is(w.last(`${w.text(w.at).slice(0, 2)} return`), 'return ok', statusOf(w)),
+    'Whichever record comes first in that range’s log wins, the commit or the rollback.': general,
+    'If the other client resumes and tries to commit, its commit is rejected.': general,
   },
   {
-    'The second cluster is etcd: one group for all keys.': isEtcd,
-    'c1 has sent a transfer between two accounts, and is lost before it has an answer.': (w) => [
+    'The second cluster is etcd, with one Raft group for all keys.': isEtcd,
+    'c1 has sent a transfer between two accounts, and is disconnected before it gets a response.': (w) => [
       w.before('c1 invoke unknown', /^txn put a .*put b /),
       w.cutOff() === 'c1',
     ],
     'Soon c2 reads both accounts.': (w) => w.during('c2 invoke ok', /^txn range a, range b/),
-    'The whole transfer is one entry of one log.': (w) =>
+    'The whole transfer is a single log entry.': (w) =>
       w.top(w.leader(), w.shown).index === w.top(w.leader()).index + 1,
     'The cluster commits it without its client, so there is no lock to leave behind.': (w) => [
       w.during(`${w.leader()} commit`),
@@ -1326,15 +1359,15 @@ const multiraft: Sentences[] = [
     ],
   },
   {
-    'Many groups write more than one.': general,
-    'The price is a transaction of several rounds, where etcd needs one entry: “npx detcd compare capacity”.':
+    'Many Raft groups have more write throughput than one.': general,
+    'The cost is that a transaction takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.':
       general,
   },
 ];
 
-const gossip: Sentences[] = [
+const gossip: StatementChecks[] = [
   {
-    'Every second each machine pings one other.': (w) =>
+    'Every second, each machine pings one other machine.': (w) =>
       w.members.map((name) =>
         within(
           w.all(`${name} send ping`, undefined, -1, w.at).filter((each) => w.ms(each, w.at) < 5000).length,
@@ -1342,28 +1375,25 @@ const gossip: Sentences[] = [
           10,
         ),
       ),
-    '{} has just crashed, and will not answer the next ping.': (w, it) => [
+    '{} has just crashed, and will not respond to the next ping.': (w, it) => [
       w.is(w.at, `${it} crash`),
       w.during(`send ping to=${it}`),
       !w.during(`${it} send`),
     ],
     'One lost ping proves little.': general,
-    'Only when others get no answer either does {} suspect it, {} after the crash, and tell the rest.': (
-      w,
-      it,
-      time,
-    ) => [
-      w.is(w.shown, `${it} log`, /is suspect/),
-      w.time() === time,
-      kinds(
-        w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each)),
-      ) > 1,
-      w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
-    ],
+    'Only when other machines get no response either does {} suspect it, {} after the crash, and gossip that to the rest.':
+      (w, it, time) => [
+        w.is(w.shown, `${it} log`, /is suspect/),
+        w.time() === time,
+        kinds(
+          w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each)),
+        ) > 1,
+        w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
+      ],
   },
   {
-    'A machine that is only slow would hear of the suspicion and answer: “I am alive.”': general,
-    'This one can’t.': (w) => [
+    'A machine that is only slow would receive the suspicion and refute it.': general,
+    'A crashed machine can’t.': (w) => [
       w.role(w.laneName(w.last('crash')), w.shown) === 'down',
       !w.during('log', /is alive/),
     ],
@@ -1371,12 +1401,12 @@ const gossip: Sentences[] = [
       w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
     ],
-    'Nobody votes, so this works without a majority.': (w) => w.all('vote').length === 0,
-    'For the same reason two halves of a partitioned network each take the other for dead.': general,
+    'There is no vote, so this works without a majority.': (w) => w.all('vote').length === 0,
+    'For the same reason, the two halves of a partitioned network each declare the other dead.': general,
   },
   {
     'The second cluster is etcd.': isEtcd,
-    'Its {} crashes at the same moment.': (w, it) => {
+    'Its {} crashes at the same time.': (w, it) => {
       const other = w.other(0, 'crash');
       return [w.is(w.at, `${it} crash`), other.run.trace.timesNs[other.at] === w.run.trace.timesNs[w.at]];
     },
@@ -1384,17 +1414,18 @@ const gossip: Sentences[] = [
       w.time() === time,
       w.is(w.shown, `${w.leader(w.shown)} send MsgHeartbeat to=${w.laneName(w.at)}`),
     ],
-    'It stays a member, and counts for the size of a majority, until somebody removes it.': (w) =>
+    'It remains a member, and counts toward the quorum size, until an operator removes it.': (w) =>
       !w.during('log', /switched to configuration/),
   },
   {
-    'With gossip everybody soon knows, and nobody is sure.': general,
-    'A lease in etcd gives one truth and needs a majority: “npx detcd compare” shows both.': general,
+    'Gossip spreads news of a failure quickly, but machines can disagree.': general,
+    'An etcd lease gives every client the same view, but needs a majority: “npx detcd compare” shows both.':
+      general,
   },
 ];
 
 /** By lesson id. */
-export const sentences: Readonly<Record<string, readonly Sentences[]>> = {
+export const statementChecks: Readonly<Record<string, readonly StatementChecks[]>> = {
   agree,
   'one-dies': oneDies,
   leader,

@@ -8,7 +8,7 @@ import type { RunModel } from '../../../viz/model/run_model.ts';
 const made = new Map<Lesson['runs'], readonly RunModel[]>();
 
 /** Simulates a lesson's runs as the viewer's worker does, and caches them. */
-export function madeRuns({ runs }: Lesson): readonly RunModel[] {
+export function simulateRuns({ runs }: Lesson): readonly RunModel[] {
   const models =
     made.get(runs) ??
     runs.map(({ scenario: name, seed, bugs = [] }) => {

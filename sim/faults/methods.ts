@@ -1,0 +1,120 @@
+import type { MessageTypeName } from '../../core/raft/message_names.ts';
+import type { CrashMode, DiskFaultSettings } from '../world/disk/faults.ts';
+import type { BitRotOptions } from './disk.ts';
+import type { MachineList, MachineRef } from './fields.ts';
+import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
+
+/**
+ * The nemesis methods of the generic faults. Each fault type implements its own in `verbs`. They are declared
+ * here because the compiler drops docstrings from inferred types.
+ */
+export interface FaultMethods {
+  /**
+   * Simulates a power loss. For SIGKILL, use `kill`.
+   *
+   * If the disk has lied about a sync, unsynced writes are dropped instead of torn. Tearing them would leave
+   * a corrupt database, while a lying disk is only meant to leave a stale one. `mode` defaults to 'random'.
+   */
+  crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
+  /**
+   * Starts a machine that is down. Returns false if the fault atlas vetoes the start, as it may for a wiped
+   * disk. If the page cache still serves data from a failed sync, the machine is power-cycled first.
+   */
+  restart(member: MachineRef): boolean;
+  /** Pauses the process until `resume`, like SIGSTOP. Its disk keeps working. */
+  pause(member: MachineRef): void;
+  /** Resumes a paused process, which then handles its queued events in order. */
+  resume(member: MachineRef): void;
+  /** Sends SIGTERM: the process exits after syncing everything. Returns false if it is not running. */
+  stop(member: MachineRef): boolean;
+  /**
+   * Sends SIGKILL: the process ends at once and the machine keeps running. Returns false if the process is
+   * not running.
+   */
+  kill(member: MachineRef): boolean;
+  /**
+   * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
+   * stays open.
+   */
+  partitionOneWay(from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void;
+  /**
+   * Holds all messages from `from` to `to`, or only raft messages of the given types, until `release` or
+   * `heal`.
+   */
+  hold(from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void;
+  /** Delivers the messages that are held from `from` to `to`. The links keep holding new messages. */
+  letThrough(from: MachineList, to: MachineList, choice?: LetThroughChoice): void;
+  /** Ends partitions and holds on these links, and delivers the held messages. */
+  release(from: MachineList, to: MachineList): void;
+  /** Ends all partitions and holds, and delivers the held messages. */
+  heal(): void;
+  /**
+   * Changes every link from now on. An absent setting is that of the scenario's `links`, so `{}` restores
+   * them. Probabilities are per message, in parts per 10,000.
+   */
+  links(change: LinksChange): void;
+  /**
+   * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters
+   * follow the other links, so `{}` removes the override. Probabilities are per message, in parts per 10,000.
+   * Delays are in ms.
+   */
+  link(from: MachineList, to: MachineList, change: LinkChange): void;
+  /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
+  clog(from: MachineList, to: MachineList, forMs: number): void;
+  /**
+   * Makes the machine's clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The limit is
+   * 500,000 either way. 0 ends the drift.
+   */
+  clockDrift(member: MachineRef, ppm: number): void;
+  /**
+   * Freezes the machine's clock until `thawClock`. The process keeps running, but none of its timers fire.
+   */
+  freezeClock(member: MachineRef): void;
+  /** Restarts a frozen clock from the reading at which it stopped. */
+  thawClock(member: MachineRef): void;
+  /**
+   * Steps the machine's wall clock forward by `ms`, or back if `ms` is negative. Monotonic time and timers
+   * are not affected.
+   */
+  clockStep(member: MachineRef, ms: number): void;
+  /**
+   * Sets a machine's fsync latency, in ms. With `under`, only files in that folder are affected, and all
+   * other files get the default latency.
+   */
+  slowDisk(
+    member: MachineRef,
+    change: { readonly syncMinMs: number; readonly syncMeanMs: number; readonly under?: string },
+  ): void;
+  /**
+   * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
+   * `{}` clears them all. Returns false if the fault atlas vetoes the change.
+   *
+   * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless `mediaUnder`
+   * names another folder.
+   */
+  diskFaults(member: MachineRef, faults: DiskFaultSettings): boolean;
+  /**
+   * Limits a disk to its current usage plus `spareBytes`. The disk's other faults stay active. `spareBytes`
+   * defaults to 0.
+   */
+  fillDisk(member: MachineRef, spareBytes?: number): boolean;
+  /** Stalls the machine's disk: no sync completes until `releaseDisk`. */
+  stallDisk(member: MachineRef): boolean;
+  /** Ends a stall. The pending syncs complete in order. */
+  releaseDisk(member: MachineRef): boolean;
+  /**
+   * Flips bits in one durable sector of a file, or of any file in a folder. Returns false if there is no such
+   * sector or the fault atlas vetoes the fault.
+   */
+  rotDisk(member: MachineRef, place?: BitRotOptions): boolean;
+  /**
+   * Swaps the disks of two machines that are down. Returns false if either is running or the fault atlas
+   * vetoes the fault.
+   */
+  swapDisks(one: MachineRef, two: MachineRef): boolean;
+  /**
+   * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running or
+   * the fault atlas vetoes the fault.
+   */
+  wipeDisk(member: MachineRef): boolean;
+}

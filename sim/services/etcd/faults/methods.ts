@@ -1,0 +1,67 @@
+import type { MessageTypeName } from '../../../../core/raft/message_names.ts';
+import type { MachineList, MachineRef } from '../../../faults/fields.ts';
+import type { ClientCall, NamedVia } from './client.ts';
+
+/** The nemesis methods of etcd's fault types. Each fault type implements its own in `verbs`. */
+export interface EtcdFaultMethods {
+  /**
+   * Arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes.
+   * `failpointSites` lists the sites. `skip` defaults to 0.
+   */
+  failpoint(member: MachineRef, site: string, skip?: number): boolean;
+  /**
+   * Sends the member `count` no-op requests that go through the log. Returns false if it does not accept
+   * requests now.
+   */
+  flood(member: MachineRef, count: number): boolean;
+  /**
+   * Allows any disk fault from now on, including unrecoverable ones. Safety is checked for as long as Raft
+   * still guarantees it.
+   */
+  unrestricted(): void;
+  /**
+   * Immediately delivers the last messages of a type on these links again (up to 8 per link). `last` defaults
+   * to 1.
+   */
+  repeat(from: MachineList, to: MachineList, type: MessageTypeName, last?: number): void;
+  /**
+   * Replays the last messages that `from` sent to `to`, optionally truncated or redirected to another member.
+   */
+  forge(
+    from: MachineRef,
+    to: MachineRef,
+    type: MessageTypeName,
+    how?: { readonly last?: number; readonly reaches?: MachineRef; readonly percent?: number },
+  ): void;
+  /**
+   * Makes a client stop reading its watch streams (`true`) or read one response every `takeEveryMs`, so that
+   * its member must buffer events. `false` restores normal reading.
+   */
+  slowClient(client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void;
+  /**
+   * Makes a client send an extra request, concurrently with its script. Returns false if the call does not
+   * apply right now.
+   */
+  call(client: MachineRef, request: NamedVia<ClientCall>): boolean;
+  /**
+   * Makes a client send `count` fuzzed requests. `first` is the number of the first request (default:
+   * random).
+   */
+  sendHostile(
+    client: MachineRef,
+    count: number,
+    which?: { readonly first?: number; readonly asAdmin?: boolean },
+  ): void;
+  /**
+   * Makes a client keep sending requests while it ignores all responses. `false` restores normal behaviour.
+   * `deaf` defaults to true.
+   */
+  deafClient(client: MachineRef, deaf?: boolean): void;
+  /**
+   * Kills a client's process and its script. Returns false if the client has no pending call, in which case
+   * you can try again later.
+   */
+  vanish(client: MachineRef): boolean;
+  /** Replaces a client that vanished with a new process, which has no script and no state. */
+  comeBack(client: MachineRef): void;
+}
