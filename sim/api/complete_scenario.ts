@@ -9,6 +9,7 @@ import { describeValue, findProblem, UsageError } from '../base/input.ts';
 import { layoutOf } from '../run/layout.ts';
 import { discardPromise } from '../run/process.ts';
 import type { CompleteScenario, HistoryModel, Scenario } from '../run/scenario.ts';
+import { useProjectPaths } from '../runtimes/node/project_paths.ts';
 import { type CallRules, type Script, runUserScript } from '../world/script.ts';
 import { scenarioSchema, withDefaults } from './pure/scenario.ts';
 import { findField, withUserLine } from './user_code.ts';
@@ -18,6 +19,7 @@ import { findField, withUserLine } from './user_code.ts';
  * field. During a run, errors in its scripts, model and goals are reported with the user's line.
  */
 export function completeScenario(given: unknown, file: string): CompleteScenario {
+  useProjectPaths();
   const problem = findProblem(scenarioSchema, given);
   if (problem !== null)
     throw new UsageError(`${findField(file, problem.path)}: ${problem.message}`, problem.path);

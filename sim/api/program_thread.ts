@@ -7,6 +7,8 @@ import { installTime } from '../runtimes/node/time.ts';
 
 installTurns();
 installTime();
+const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
+useProjectPaths();
 const { serveTurns } = await import('../runtimes/node/thread.ts');
 const { startRedis } = await import('../services/redis/server.ts');
 const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');

@@ -235,19 +235,26 @@ function failureLines(collected: CampaignResults, style: Style): string[] {
   return out;
 }
 
-function groupLines({ example, runs }: FailureGroup, { sources }: CampaignResults, style: Style): string[] {
+/**
+ * Returns a few messages that differ from the example's. One signature can cover several bugs, such as the
+ * strings that one check returns, or rejections that have no stack.
+ */
+function otherMessages({ example, runs }: FailureGroup): string[] {
+  const messages = new Set(runs.flatMap(({ failures }) => failures[0]?.message ?? []));
+  messages.delete(example.message);
+  return [...messages].slice(0, linesShown);
+}
+
+function groupLines(group: FailureGroup, { sources }: CampaignResults, style: Style): string[] {
+  const { example, runs } = group;
   const shown = runs.slice(0, linesShown).map((run) => `    ${commandFor(run, sources)}`);
   const more = runs.length - shown.length;
-  // A string that a check returns has no id or line of its own, so the group may hold several bugs.
-  const isPlainString = example.location === undefined && example.messageId === 'verbatim';
-  const messages = new Set(isPlainString ? runs.map(({ failures }) => failures[0]?.message) : []);
-  messages.delete(example.message);
   return [
     style(`  ${plural(runs.length, 'run')}: ${example.id}`, 'red'),
     wrapped(locatedMessage(example), '    '),
     ...example.details.slice(0, linesShown).map((line) => style(wrapped(line.message, '      '), 'dim')),
     ...(example.details.length > linesShown ? [style('      ...', 'dim')] : []),
-    ...[...messages].slice(0, linesShown).map((message) => wrapped(`also: ${message}`, '    ')),
+    ...otherMessages(group).map((message) => wrapped(`also: ${message}`, '    ')),
     ...shown,
     ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
   ];
@@ -396,7 +403,9 @@ function scenarioTable(scenarios: readonly ScenarioTally[]): string {
   return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are per thread.</p>`;
 }
 
-function failure({ signature, example, runs }: FailureGroup, { sources }: CampaignResults): string {
+function failure(group: FailureGroup, { sources }: CampaignResults): string {
+  const { signature, example, runs } = group;
+  const others = otherMessages(group).map((message) => `<p>also: ${escapeHtml(message)}</p>`);
   const lines = runs.slice(0, pageLinesShown).map((run) => commandFor(run, sources));
   const more = runs.length - lines.length;
   const why =
@@ -404,7 +413,7 @@ function failure({ signature, example, runs }: FailureGroup, { sources }: Campai
       ? ''
       : `<pre>${escapeHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
   return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapeHtml(example.id)}</h3>
-<p>${escapeHtml(locatedMessage(example))}</p>${why}
+<p>${escapeHtml(locatedMessage(example))}</p>${why}${others.join('')}
 <pre>${escapeHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
 <p class="dim">${escapeHtml(signature)}</p></section>`;
 }

@@ -20,7 +20,7 @@ import { FileSystem } from '../world/disk/filesystem.ts';
 import type { RandomStream } from '../world/random.ts';
 import { TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage } from './datagrams.ts';
-import { locate, userFrames } from './location.ts';
+import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
 import { tcpOf } from './tcp_bridge.ts';
 import { type World, WorldEvent } from './world.ts';
@@ -257,7 +257,7 @@ export class ProcessHost {
       }),
       {
         ...locate(stack),
-        details: userFrames(stack).slice(0, framesShown).map(verbatim),
+        details: formatUserFrames(stack).slice(0, framesShown).map(verbatim),
         evidence: cause < 0 ? [] : [cause],
       },
     );

@@ -204,11 +204,13 @@ export class Search {
   /**
    * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So
    * if the original passes without its faults, a candidate must too. If it fails without them, but with
-   * another string, then the key may cover two bugs, and only the string distinguishes them.
+   * another string, then the key may cover two bugs, and only the string distinguishes them. The same goes for
+   * a thrown or rejected value that is not an Error, because it has no stack.
    */
   private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
-    const { id, location, fields } = this.violation;
-    if (!/^(?:scenario|always|eventually)\//.test(id)) return true;
+    const { id, messageId, location, fields } = this.violation;
+    const isThrownValue = messageId === 'process/uncaught-error' && location === undefined;
+    if (!isThrownValue && !/^(?:scenario|always|eventually)\//.test(id)) return true;
     const control = this.withoutFaults(this.original);
     if (control === undefined) return this.withoutFaults(candidate) === undefined;
     const { text } = fields;

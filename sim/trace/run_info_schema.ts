@@ -14,15 +14,14 @@ const name = text.refine((value) => !/\p{Cc}/u.test(value), 'a string on one lin
 
 const messageFields = { messageId: name, fields: z.object({}), message: text };
 const message = z.object(messageFields);
+const sourceLine = z.object({ file: name, package: z.optional(name), line: count });
 
 /** A `Violation` in a file. */
 export const violationSchema = z.object({
   ...messageFields,
   id: name,
   atNs: integer,
-  location: z.optional(
-    z.object({ file: name, line: count, caller: z.optional(z.object({ file: name, line: count })) }),
-  ),
+  location: z.optional(sourceLine.extend({ callers: z.optional(arrayOf(sourceLine)) })),
   details: arrayOf(message),
   operations: arrayOf(integer),
   evidence: arrayOf(integer),

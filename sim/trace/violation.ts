@@ -11,13 +11,23 @@ export interface Property {
   readonly guarantee: string;
 }
 
-/** A line of the user's code. */
-export interface SourceLocation {
-  /** Without machine-specific directories: `worker.ts`, or `etcd3/lib/lock.js` inside a package. */
+/** A file of the user's code, named in the same way on every host. */
+export interface SourceFile {
+  /** Relative to the nearest package.json (`src/worker.ts`), or to node_modules (`etcd3/lib/lock.js`). */
   readonly file: string;
+  /** The `name` in that package.json. It distinguishes equal paths in a monorepo. */
+  readonly package?: string;
+}
+
+/** A line of the user's code. */
+export interface SourceLine extends SourceFile {
   readonly line: number;
-  /** The user's line that called it. It distinguishes the uses of an assertion helper. */
-  readonly caller?: { readonly file: string; readonly line: number };
+}
+
+/** Where the user's code failed. */
+export interface SourceLocation extends SourceLine {
+  /** Up to four calling lines, innermost first. They distinguish the uses of a helper or an error factory. */
+  readonly callers?: readonly SourceLine[];
 }
 
 /** A property that did not hold. It is plain JSON. */
@@ -69,7 +79,7 @@ export function createViolation(
 
 /**
  * Two violations with the same key are treated as the same bug: the same property, and the same source line
- * and caller or, without one, the same kind of message. Field values never count, because they differ from
+ * and callers or, without one, the same kind of message. Field values never count, because they differ from
  * seed to seed.
  */
 export function violationKey({
@@ -77,6 +87,8 @@ export function violationKey({
   location,
   messageId,
 }: Pick<Violation, 'id' | 'location' | 'messageId'>): string {
-  const lines = [location, location?.caller].flatMap((each) => (each ? `${each.file}:${each.line}` : []));
+  const lines = (location === undefined ? [] : [location, ...(location.callers ?? [])]).map(
+    (each) => `${each.package === undefined ? '' : `${each.package}/`}${each.file}:${each.line}`,
+  );
   return `${id} ${lines.join(' ') || messageId}`;
 }

@@ -1,5 +1,6 @@
 /** Two unrelated bugs whose messages differ only in a number and in parentheses are never confused. */
-import { join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run, shrink } from '../../sim/api/library.ts';
 import { detcdIn } from '../cli/run_here.ts';
@@ -77,4 +78,64 @@ it('so does `detcd shrink`, with the fault that causes it', () => {
   const { violation, after } = JSON.parse(out) as { violation: object; after: { faults: number } };
   expect(violation).toMatchObject({ location: { file: 'two_bugs.mjs', line: 4 } });
   expect(after.faults).toBeGreaterThan(0);
+});
+
+/** A project whose `main.cjs` hits one bug after a restart, and another after 2 s in every run. */
+function restartedProgram(main: string, files: Readonly<Record<string, string>> = {}): string {
+  const folder = project({
+    's.mjs': `import { node } from 'detcd';
+export default {
+  name: 'two-bugs', durationMs: 3000, recoveryMs: 100,
+  machines: { w: node('./main.cjs', { restart: 'never' }) },
+  *nemesis(n) { yield* n.sleep(500); if (n.random.chance(1, 2)) yield* n.bounce(1, 100); },
+};`,
+    'main.cjs': `const fs = require('node:fs'); const restarted = fs.existsSync('/data/a');
+fs.writeFileSync('/data/a', 'x'); for (const path of ['/data/a', '/data']) fs.fsyncSync(fs.openSync(path, 'r'));
+${main}`,
+  });
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return folder;
+}
+
+const throwers = {
+  'store/index.cjs': "module.exports = () => { throw new Error('data lost'); };",
+  'limiter/index.cjs': "module.exports = () => { throw new Error('rate limit'); };",
+};
+const callThrowers = `if (restarted) setTimeout(require('./store/index.cjs'), 1);
+setTimeout(require('./limiter/index.cjs'), 2000);`;
+
+it.each([
+  {
+    name: 'an error factory behind a helper',
+    main: `const errorOf = (text) => new Error(text);
+function must(holds, text) { if (!holds) throw errorOf(text); }
+must(!restarted, 'data lost');
+setTimeout(() => must(false, 'rate limit'), 2000);`,
+    files: {},
+    report: /in 2 groups/,
+  },
+  { name: 'files with one base name', main: callThrowers, files: throwers, report: /store\/index\.cjs:1/ },
+  {
+    name: 'equal paths in two packages',
+    main: callThrowers,
+    files: { ...throwers, 'store/package.json': '{"name":"a"}', 'limiter/package.json': '{"name":"b"}' },
+    report: /in 2 groups/,
+  },
+  {
+    name: 'rejections without a stack',
+    main: "if (restarted) Promise.reject('data lost'); setTimeout(() => Promise.reject('rate limit'), 2000);",
+    files: {},
+    report: /also: /,
+  },
+])('swarm shows both, and shrink keeps the first: $name', ({ main, files, report }) => {
+  const folder = restartedProgram(main, files);
+  const { out } = detcdIn(folder, 'swarm', './s.mjs', '--seeds', '4', '--jobs', '1');
+  for (const part of [report, /data lost/, /rate limit/]) expect(out).toMatch(part);
+  const shrunk = detcdIn(folder, 'shrink', './s.mjs', '--seed', '2', '--jobs', '1', '--json');
+  const { violation } = JSON.parse(shrunk.out) as { violation: object };
+  expect(violation).toMatchObject({ fields: { text: expect.stringContaining('data lost') } });
+  expect(JSON.stringify(violation)).not.toContain(basename(folder));
 });

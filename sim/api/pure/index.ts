@@ -74,6 +74,8 @@ export type {
   CheckResult,
   Property,
   PropertyReport,
+  SourceFile,
+  SourceLine,
   SourceLocation,
   Violation,
 } from '../../trace/violation.ts';

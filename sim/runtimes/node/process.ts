@@ -26,7 +26,6 @@ import {
   createProxy,
   type NamedCall,
   type ProcessSpec,
-  withoutForeignFrames,
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
@@ -377,7 +376,7 @@ export function captureStack(): Error {
 
 /** The innermost line of the user's own code, or else of a package. */
 export function locationOf(error = captureStack()): Located {
-  return locate(withoutForeignFrames(String(error.stack)));
+  return locate(String(error.stack));
 }
 
 /** The current line as ` (worker.ts:12)`, or an empty string. */

@@ -4,7 +4,7 @@
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { isAnnotation } from '../../faults/schedule.ts';
-import { locate, userFrames } from '../../run/location.ts';
+import { formatUserFrames, locate } from '../../run/location.ts';
 import {
   fullySimulated,
   noFailure,
@@ -15,7 +15,7 @@ import {
 import type { ServiceContext } from '../../run/service.ts';
 import { tcpOf } from '../../run/tcp_bridge.ts';
 import { msg, verbatim } from '../../base/message.ts';
-import { type Executable, withoutForeignFrames } from './protocol.ts';
+import type { Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
@@ -132,7 +132,7 @@ function reportExit(
   ...[code, thrown]: Parameters<Supervisor['exit']>
 ): void {
   if (thrown !== undefined) {
-    const stack = withoutForeignFrames(thrown.stack ?? '');
+    const { stack } = thrown;
     const hint = msg(
       'node/may-fail-hint',
       'If it is meant to exit on such errors and be restarted, pass `mayFail: true` to node().',
@@ -146,7 +146,10 @@ function reportExit(
       }),
       {
         ...locate(stack),
-        details: [...userFrames(stack).slice(0, linesShown).map(verbatim), ...(hadFaults ? [hint] : [])],
+        details: [
+          ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
+          ...(hadFaults ? [hint] : []),
+        ],
       },
     );
   } else if (code !== 0 && !hadFaults) {

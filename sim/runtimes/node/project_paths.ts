@@ -1,0 +1,36 @@
+/** Names the user's source files in a way that is the same on every host and from every working directory. */
+import { readFileSync } from 'node:fs';
+import { isAbsolute, join, relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { setFileNaming } from '../../run/location.ts';
+import type { SourceFile } from '../../trace/violation.ts';
+import { packageOf } from './files.ts';
+
+const named = new Map<string, SourceFile>();
+
+/** Makes the source locations of this thread relative to the nearest package.json above each file. */
+export function useProjectPaths(): void {
+  setFileNaming((path) => {
+    const file = named.get(path) ?? nameFile(path.startsWith('file:') ? fileURLToPath(path) : path);
+    named.set(path, file);
+    return file;
+  });
+}
+
+function nameFile(path: string): SourceFile {
+  // The name of a `vm` script, for example.
+  if (!isAbsolute(path)) return { file: path.replace(/.*[\\/]/, '') };
+  const folder = packageOf(path);
+  const name = packageName(folder);
+  return { file: relative(folder, path).replaceAll(sep, '/'), ...(name !== undefined && { package: name }) };
+}
+
+function packageName(folder: string): string | undefined {
+  try {
+    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { name?: unknown };
+    return typeof name === 'string' && name !== '' ? name : undefined;
+  } catch {
+    // A missing or malformed manifest must not hide the failure that is being reported.
+    return undefined;
+  }
+}
