@@ -11,6 +11,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { etcdTrafficSchema } from './options.ts';
 
 export type EtcdChoice =
   | 'get'
@@ -77,6 +79,7 @@ export const etcdTrafficRange = prefixRange(bytes(keyPrefix));
 export function etcdTraffic(
   options: Partial<EtcdTrafficOptions> & Pick<EtcdTrafficOptions, 'mix'>,
 ): Workload {
+  checkInput(etcdTrafficSchema, options, 'etcdTraffic()');
   const all = { ...etcdTrafficDefaults, ...options };
   return amongAnyCalls(all, (client) => new EtcdTraffic(client, all).run());
 }

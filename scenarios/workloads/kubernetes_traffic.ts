@@ -6,6 +6,8 @@ import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { kubernetesSchema } from './options.ts';
 
 type KubernetesRead = 'get' | 'getStale' | 'getRev' | 'listStale' | 'listAndWatch';
 type KubernetesWrite = 'update' | 'delete' | 'create';
@@ -59,6 +61,7 @@ export const kubernetesRange = prefixRange(bytes(prefix));
 export function kubernetesTraffic(
   options: Partial<KubernetesOptions> & Pick<KubernetesOptions, 'mix'>,
 ): Workload {
+  checkInput(kubernetesSchema, options, 'kubernetesTraffic()');
   return (client) => new KubernetesTraffic(client, { ...kubernetesDefaults, ...options }).run();
 }
 

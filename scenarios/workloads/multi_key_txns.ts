@@ -12,6 +12,8 @@ import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weigh
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { multiKeySchema } from './options.ts';
 
 type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
 
@@ -45,6 +47,7 @@ interface MixedGroup {
  * saw a partial write.
  */
 export function multiKeyTxns(options: Partial<MultiKeyOptions> = {}): Workload {
+  checkInput(multiKeySchema, options, 'multiKeyTxns()');
   return (client) => new MultiKeyTxns(client, { ...multiKeyDefaults, ...options }).run();
 }
 

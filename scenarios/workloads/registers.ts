@@ -6,6 +6,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { registersSchema } from './options.ts';
 
 export interface RegistersOptions extends Partial<TrafficOptions> {
   readonly keys: number;
@@ -33,6 +35,7 @@ export const mixedRegisters: RegistersOptions = {
  * some swaps succeed and some fail.
  */
 export function registers(options: RegistersOptions): Workload {
+  checkInput(registersSchema, options, 'registers()');
   return amongAnyCalls({ ...trafficDefaults, ...options }, (client) => registerClient(client, options));
 }
 

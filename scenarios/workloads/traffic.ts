@@ -9,6 +9,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import type { Goal } from '../../sim/run/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { rolesSchema } from './options.ts';
 
 export interface PaceOptions {
   /**
@@ -238,6 +240,7 @@ export interface Role {
  * clients run `rest`.
  */
 export function roles(counted: readonly Role[], rest: Workload): Workload {
+  checkInput(rolesSchema, { roles: counted, rest }, 'roles()');
   return (client) => {
     let before = 0;
     for (const { clients, workload } of counted) {

@@ -10,6 +10,8 @@ import type { Script } from '../../sim/world/script.ts';
 import { type RegistersOptions, registers } from './registers.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { registersSchema } from './options.ts';
 
 /** Ten times the latency of a request with the default disks and links. */
 const waitMsMax = 300;
@@ -17,6 +19,7 @@ const waitMsMax = 300;
 type KeyCalls = Pick<WorkloadClient, 'get' | 'put' | 'delete' | 'compareAndSwap'>;
 
 export function undisturbed(options: RegistersOptions): Workload {
+  checkInput(registersSchema, options, 'undisturbed()');
   return (client) => {
     // Ignore requests until one succeeds, because they wait or fail until a leader is elected.
     let isServed = false;

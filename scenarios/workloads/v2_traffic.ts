@@ -11,6 +11,8 @@ import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { v2TrafficSchema } from './options.ts';
 
 export interface V2TrafficOptions {
   /** The number of members. Each client rotates through them. */
@@ -54,6 +56,7 @@ export const halvingsMax = 4;
  * repeatedly deleted and recreated.
  */
 export function v2Traffic(options: V2TrafficOptions): Workload {
+  checkInput(v2TrafficSchema, options, 'v2Traffic()');
   const { members, pauseMeanMs } = options;
   return function* (client): Script {
     const { random } = client;

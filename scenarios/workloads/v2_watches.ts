@@ -14,6 +14,8 @@ import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { v2WatcherSchema } from './options.ts';
 
 export interface V2WatcherOptions {
   /** The number of members that a watcher can connect to. */
@@ -50,6 +52,7 @@ const settleMs = 200;
  * Once the load ends, it keeps watching until it cannot have missed an event.
  */
 export function v2Watcher(options: V2WatcherOptions): Workload {
+  checkInput(v2WatcherSchema, options, 'v2Watcher()');
   const { members, key, recursive, stream } = options;
   return function* (client): Script {
     const { random } = client;

@@ -4,6 +4,8 @@ import type { WatchUpdate, WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { compactorSchema, watchReadersSchema } from './options.ts';
 
 export interface WatchReaderOptions {
   /** The key range to watch. */
@@ -45,6 +47,7 @@ const watchReaderDefaults = {
 export function watchReaders(
   options: Partial<WatchReaderOptions> & Pick<WatchReaderOptions, 'key' | 'range_end'>,
 ): Workload {
+  checkInput(watchReadersSchema, options, 'watchReaders()');
   return (client) => readWatches(client, { ...watchReaderDefaults, ...options });
 }
 
@@ -125,6 +128,7 @@ export interface CompactorOptions {
 const compactorDefaults: CompactorOptions = { intervalMs: 200, beyond: 5 };
 
 export function compactor(options: Partial<CompactorOptions> = {}): Workload {
+  checkInput(compactorSchema, options, 'compactor()');
   return (client) => compact(client, { ...compactorDefaults, ...options });
 }
 

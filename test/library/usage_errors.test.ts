@@ -45,6 +45,17 @@ it.each([
   ["*workload({ etcd }) { yield* etcd.txn({ compare: [{ key: '键' }] }); }", 'found text: write bytes("键")'],
   ["*workload({ etcd }) { yield* etcd.put('a', Buffer.from('1')); }", 'expected a byte string'],
   ["*workload(client) { yield* client.put('a', 1); }", 'put(...): expected text, found 1'],
+  ["*workload({ etcd }) { yield* etcd.put('a', '1', { leas: 5n }); }", '`leas`. Did you mean lease?'],
+  ["*workload({ etcd }) { yield* etcd.put('a', '1', { lease: 'x' }); }", '`lease` to be a bigint'],
+  ["*workload({ etcd }) { yield* etcd.get('a', { serialisable: true }); }", 'Did you mean serializable?'],
+  ["*workload({ etcd }) { yield* etcd.get('a', { revision: 'x' }); }", '`revision` to be a number'],
+  ["*workload({ etcd }) { yield* etcd.watch({ key: 'a', prevKv: true }); }", 'unknown field `prevKv`'],
+  [
+    "*workload({ etcd }) { yield* etcd.txn({ compare: [], failure: [], success: [{ kind: 'put', put: { key: 'a', vaule: '1' } }] }); }",
+    'unknown field `success[0].put.vaule`',
+  ],
+  ["*workload(client) { yield* client.get('a', { serializable: true }); }", 'get(...): expected no options'],
+  ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
   ['machines: { etcd: etcd({ prevote: false }) }', 'unknown field `prevote`. Did you mean preVote?'],
   [
     "machines: { etcd: etcd({ quotaBytes: '1 MB' }) }",

@@ -181,7 +181,7 @@ function callbackRuntime<Running extends Program>(
         throw new ProgramError(
           `expected the program to return an object of handlers, got ${String(program as unknown)}`,
         );
-      checkHandlerNames(program);
+      checkHandlers(program);
       return {
         program,
         status: () => status,
@@ -193,8 +193,12 @@ function callbackRuntime<Running extends Program>(
   };
 }
 
+const aHandler = z.custom((value) => typeof value === 'function', 'a function').optional();
+const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler });
+
 /** A program may have any other properties, so this rejects only names that look like a misspelt handler. */
-function checkHandlerNames(program: Program): void {
+function checkHandlers(program: Program): void {
+  checkInput(handlersSchema, program, 'callback()');
   const missing = ['onMessage', 'onRequest'].filter((name) => !(name in program));
   for (const name of Object.keys(program).filter((key) => /^on.{5}/.test(key))) {
     const meant = nearName(name, missing);
