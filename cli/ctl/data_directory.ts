@@ -28,7 +28,7 @@ import { Wal } from '../../core/storage/wal/wal.ts';
 import { V2Store } from '../../core/store/v2/store.ts';
 import { ConfigError } from '../../core/serve/config/errors.ts';
 import { clusterIdOf, firstMemberId } from '../../core/serve/config/member_config.ts';
-import { DataLock } from '../../core/serve/host/data_lock.ts';
+import { DataLock, DataLockHeldError } from '../../core/serve/host/data_lock.ts';
 import { DirectoryDisk } from '../../core/serve/host/disk.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 
@@ -212,7 +212,7 @@ function takeLock(directory: string): DataLock | null {
     return DataLock.take(directory);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    if (error.message.includes('is used by another process')) return null;
+    if (error instanceof DataLockHeldError) return null;
     throw notDefragmented(directory, error.message);
   }
 }

@@ -187,7 +187,7 @@ class WalScanner {
       if (this.damage === null) replay.finishSegment(end);
     } catch (error) {
       if (!(error instanceof WalError)) throw error;
-      this.damage = { file: name, offsetBytes: error.offsetBytes, text: textOf(error) };
+      this.damage = { file: name, offsetBytes: error.offsetBytes, text: describeDamage(error) };
     }
     return { name, sizeBytes, records, logBytes: end, status: 'read' };
   }
@@ -230,9 +230,9 @@ function ownerOf(metadata: Uint8Array): { readonly node: bigint; readonly cluste
   return { node, cluster };
 }
 
-/** Returns the error's message without the location, which is reported separately. */
-function textOf({ message }: WalError): string {
-  return message.slice(message.indexOf(': expected ') + 2);
+/** Describes the damage without its location, which is reported separately. */
+function describeDamage({ expected, found }: WalError | SnapError): string {
+  return `expected ${expected}, found ${found}`;
 }
 
 export interface DumpedSnap {
@@ -286,6 +286,9 @@ function checkSnapshot(
     };
   } catch (error) {
     if (!(error instanceof SnapError || error instanceof DiskError)) throw error;
-    return { status: 'damaged', text: `DAMAGED: ${error.message.replace(/^.*?: (?=expected )/, '')}` };
+    return {
+      status: 'damaged',
+      text: `DAMAGED: ${error instanceof SnapError ? describeDamage(error) : error.message}`,
+    };
   }
 }

@@ -9,9 +9,8 @@ import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { type ScheduledFault } from '../faults/schedule.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
-import { unseededWarning } from '../runtimes/node/protocol.ts';
 import { firstDifference } from '../trace/trace.ts';
-import { describeEvent, JsonLinesReader } from '../trace/json_lines.ts';
+import { describeEvent, describeTimeAndLane, JsonLinesReader } from '../trace/json_lines.ts';
 import { argument, Kind, customMessageTypes } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { failureReason } from './errors.ts';
@@ -106,7 +105,7 @@ export function differenceLines(recorded: RunFile, replayed: RunFile): string[] 
     `first difference at event ${at}:`,
     `  recorded  ${eventAt(recorded, at)}`,
     `  replayed  ${eventAt(replayed, at)}`,
-    ...replayed.trace.strings.filter((text) => text.endsWith(unseededWarning)),
+    ...(replayed.info.unseededWarnings ?? []),
   ];
 }
 
@@ -124,8 +123,7 @@ export function formatEvent(file: RunFile, index: number): string {
   if (trace.kinds[index] !== Kind.fault) return line;
   const action = builtInFaults.actionIn(trace.text(index, argument('fault', 'text')));
   if (action === null) return line;
-  const place = line.slice(0, line.indexOf(' fault'));
-  return `${place}: ${builtInFaults.describe(action, info).message}`;
+  return `${describeTimeAndLane(file, index)}: ${builtInFaults.describe(action, info).message}`;
 }
 
 export function formatScheduledFault(fault: ScheduledFault, info: RunInfo): string {

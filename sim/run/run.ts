@@ -432,6 +432,7 @@ export class Run {
       linearizations,
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
+      ...(world.unseededWarnings.size > 0 && { unseededWarnings: [...world.unseededWarnings] }),
       digest: world.trace.digestText,
     };
   }

@@ -107,6 +107,8 @@ export class World implements Topology {
   };
   /** Names of message types, numbered in the trace from `customMessageTypes.first`. */
   readonly messageTypes: string[] = [];
+  /** See `RunInfo.unseededWarnings`. */
+  readonly unseededWarnings = new Set<string>();
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */

@@ -231,16 +231,22 @@ function isWhole(value: unknown, low: number, high: number): value is number {
 }
 
 /** Formats one event: `12.345678 s n1 send to=2 type=MsgApp term=3 ...`. */
-export function describeEvent({ info, trace }: RunFile, index: number): string {
+export function describeEvent(file: RunFile, index: number): string {
+  const { trace } = file;
   const schema = kindSchemas[trace.kinds[index] as number];
   if (schema === undefined) return `event ${index} of an unknown kind`;
-  const lane = info.lanes[trace.lanes[index] as number]?.name ?? String(trace.lanes[index]);
   const args = (schema.args as readonly string[]).map((name, position) => {
     const value = trace.arg(index, position);
     if (textArguments.has(name)) return `${name}=${printable(trace.text(index, position))}`;
     return `${name}=${namedArguments[name]?.[value] ?? value}`;
   });
-  return [`${formatTime(trace.timesNs[index] as number)} ${lane} ${schema.name}`, ...args].join(' ');
+  return [describeTimeAndLane(file, index), schema.name, ...args].join(' ');
+}
+
+/** Formats when and where an event happened: `1.250000 s n2`. */
+export function describeTimeAndLane({ info, trace }: RunFile, index: number): string {
+  const lane = info.lanes[trace.lanes[index] as number]?.name ?? String(trace.lanes[index]);
+  return `${formatTime(trace.timesNs[index] as number)} ${lane}`;
 }
 
 /** Nanoseconds as seconds with six decimals, by integer arithmetic. */

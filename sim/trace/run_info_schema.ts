@@ -83,6 +83,7 @@ const runInfo = z.object({
   sometimes: arrayOf(z.object({ goal: text, reached: flag })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
+  unseededWarnings: z.optional(arrayOf(text)),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),
   digest: name,

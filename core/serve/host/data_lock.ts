@@ -18,6 +18,13 @@ import { ConfigError } from '../config/errors.ts';
 const lockPath = `${memberDirectory}/detcd.lock`;
 const heldStatus = 1;
 
+/** Another process holds the data directory's lock. */
+export class DataLockHeldError extends ConfigError {
+  constructor(root: string, holder: string) {
+    super(`the data directory ${root} is used by another process: ${holder}`);
+  }
+}
+
 export class DataLock {
   private readonly root: string;
   private readonly descriptors: number[] = [];
@@ -33,7 +40,8 @@ export class DataLock {
       mkdirSync(join(root, memberDirectory), { recursive: true, mode: 0o700 });
       const holder = readHolder(join(root, lockPath));
       const isLocked = lock.lockFile(lockPath, 'a+');
-      if (!isLocked && holder !== null && isRunning(holder)) throw heldError(root, `process ${holder.pid}`);
+      if (!isLocked && holder !== null && isRunning(holder))
+        throw new DataLockHeldError(root, `process ${holder.pid}`);
       writeFileSync(join(root, lockPath), JSON.stringify(ownProcess()));
       lock.lockDatabase();
     } catch (error) {
@@ -60,7 +68,10 @@ export class DataLock {
     });
     if (error !== undefined || (status !== 0 && status !== heldStatus)) return false;
     if (status === heldStatus) {
-      throw heldError(this.root, `the holder of ${path}${holderText(readHolder(join(this.root, lockPath)))}`);
+      throw new DataLockHeldError(
+        this.root,
+        `the holder of ${path}${holderText(readHolder(join(this.root, lockPath)))}`,
+      );
     }
     return true;
   }
@@ -68,10 +79,6 @@ export class DataLock {
   release(): void {
     for (const descriptor of this.descriptors.splice(0)) closeSync(descriptor);
   }
-}
-
-function heldError(root: string, holder: string): ConfigError {
-  return new ConfigError(`the data directory ${root} is used by another process: ${holder}`);
 }
 
 interface Holder {

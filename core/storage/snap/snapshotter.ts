@@ -286,10 +286,14 @@ export class SnapError extends Error {
   override readonly name = 'SnapError';
   readonly kind: SnapErrorKind;
   readonly path: string;
+  readonly expected: string;
+  readonly found: string;
 
   constructor(kind: SnapErrorKind, path: string, expected: string, found: string) {
     super(`snap: ${kind} in ${path}: expected ${expected}, found ${found}`);
     this.kind = kind;
     this.path = path;
+    this.expected = expected;
+    this.found = found;
   }
 }

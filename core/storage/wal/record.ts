@@ -409,6 +409,8 @@ export class WalError extends Error {
   readonly path: string;
   /** The offset of the frame in its file. */
   readonly offsetBytes: number;
+  readonly expected: string;
+  readonly found: string;
 
   constructor(kind: WalErrorKind, path: string, offsetBytes: number, expected: string, found: string) {
     super(
@@ -417,5 +419,7 @@ export class WalError extends Error {
     this.kind = kind;
     this.path = path;
     this.offsetBytes = offsetBytes;
+    this.expected = expected;
+    this.found = found;
   }
 }

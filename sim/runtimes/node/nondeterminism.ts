@@ -23,7 +23,6 @@ import {
   replace,
   markActivity,
 } from './process.ts';
-import { unseededWarning } from './protocol.ts';
 import { addressOf } from '../../world/dns.ts';
 
 function fraction(): number {
@@ -101,7 +100,7 @@ function warnOf(holder: object, holderName: string, name: string): void {
   replace(holder, name, (real) => (...args: unknown[]) => {
     const process = current();
     if (!process.own(warned).has(name))
-      process.system.send.log('warning', `${holderName}.${name}${formatCallSite()} ${unseededWarning}`);
+      process.system.send.unseededCall(`${holderName}.${name}${formatCallSite()}`);
     process.own(warned).add(name);
     return real.apply(holder, args);
   });

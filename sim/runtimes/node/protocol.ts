@@ -80,9 +80,6 @@ export function createProxy(send: (call: NamedCall) => unknown): unknown {
   );
 }
 
-/** The suffix of the warning about a call that the seed does not control. */
-export const unseededWarning = "may use OpenSSL's random number generator, which the seed does not control";
-
 const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
 
 /** Removes the stack frames of Node and detcd, which differ between versions. It also works inside JSON. */
