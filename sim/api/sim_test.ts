@@ -268,7 +268,7 @@ function shrinkFailure(
 ): { file: RunFile; lines: string[] } {
   const untilMs = performance.now() + shrinkMs;
   try {
-    const { file, before, after, violation } = shrink(request, {
+    const { file, before, after, violation, exhausted } = shrink(request, {
       shouldContinue: () => performance.now() < untilMs,
     });
     const [had = 0, needs = 0] = [before, after].map(
@@ -280,7 +280,12 @@ function shrinkFailure(
     if (steps.length > 0) steps.push(`then ${violation.message}`);
     const summary =
       needs === 0 ? 'It reproduces without any fault.' : `Shrunk to ${needs} of ${plural(had, 'fault')}:`;
-    return { file, lines: [summary, ...steps.map((step) => `  ${step}`)] };
+    const lines = [summary, ...steps.map((step) => `  ${step}`)];
+    if (!exhausted)
+      lines.push(
+        `Shrinking ran out of time after ${shrinkMs} ms. A higher \`shrinkMs\` may shrink it further.`,
+      );
+    return { file, lines };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
