@@ -45,15 +45,20 @@ interface Frame {
   readonly source: SourceLine;
 }
 
+/** V8 puts this before a frame that awaits the one above it. */
+const asyncMark = 'async ';
+
 /** Returns undefined for a frame of Node or detcd. */
 function parseUserFrame(text: string): Frame | undefined {
-  const match = /^\s+at (async )?(?:(.*?) \()?(.*):(\d+):\d+\)?$/.exec(text);
+  const call = text.trim().slice('at '.length);
+  const isAsync = call.startsWith(asyncMark);
+  const match = /^(?:(.*?) \()?(.*):(\d+):\d+\)?$/.exec(call.slice(isAsync ? asyncMark.length : 0));
   if (match === null || !isUserFrame(text)) return undefined;
-  const [, async, functionName = '', path = '', line] = match;
+  const [, functionName = '', path = '', line] = match;
   const dependency = /.*node_modules[\\/](.*)/.exec(path)?.[1]?.replaceAll('\\', '/');
   return {
     functionName,
-    isAsync: async !== undefined,
+    isAsync,
     isDependency: dependency !== undefined,
     source: { ...(dependency === undefined ? nameFile(path) : { file: dependency }), line: Number(line) },
   };
@@ -66,7 +71,7 @@ export function formatUserFrames(stack = ''): string[] {
     .flatMap((text) => parseUserFrame(text) ?? [])
     .map(({ functionName, isAsync, source: { file, line } }) => {
       const place = functionName === '' ? `${file}:${line}` : `${functionName} (${file}:${line})`;
-      return `at ${isAsync ? 'async ' : ''}${place}`;
+      return `at ${isAsync ? asyncMark : ''}${place}`;
     });
 }
 

@@ -96,7 +96,9 @@ describe('always', () => {
       ...ticker,
       always: { 'not-one': ({ logs }) => expect(logs('tick')).not.toHaveLength(1) },
     });
-    expect(violations).toMatchObject([{ id: 'always/not-one', location: { file: 'phases.test.ts' } }]);
+    expect(violations).toMatchObject([
+      { id: 'always/not-one', location: { file: 'test/run/phases.test.ts' } },
+    ]);
     expect(Math.floor((violations[0]?.atNs ?? 0) / 1e9)).toBe(1);
     expect(violations[0]?.evidence).not.toEqual([]);
   });

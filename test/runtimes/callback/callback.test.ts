@@ -95,7 +95,7 @@ describe('a callback program', () => {
       expect(violation).toMatchObject({ id: 'process/no-failure', fields: { machine: 'n1', name } });
       // A returned Promise has no source location.
       if (name === 'ProgramError') expect(violation?.message).toContain('onRequest returned a Promise');
-      else expect(violation?.location?.file).toBe('callback.test.ts');
+      else expect(violation?.location?.file).toBe('test/runtimes/callback/callback.test.ts');
     }
   });
 
@@ -163,7 +163,7 @@ describe('the default workload clients', () => {
     expect(run(asserting).info.verdict.violations[0]).toMatchObject({
       id: 'process/no-failure',
       fields: { machine: 'c1', text: 'unexpected response' },
-      location: { file: 'callback.test.ts' },
+      location: { file: 'test/runtimes/callback/callback.test.ts' },
     });
   });
 
