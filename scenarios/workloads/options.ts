@@ -80,6 +80,7 @@ export const v2TrafficSchema = z.strictObject({
     'set',
     'create',
     'createInOrder',
+    'refresh',
     'update',
     'compareAndSwap',
     'compareAndDelete',

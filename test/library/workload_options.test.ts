@@ -18,7 +18,7 @@ it.each([
   ['compactor', { interval: 5 }, 'interval'],
   ['roles', [{ client: 1, workload: api.compactor() }], 'roles[0].client'],
 ] as const)('%s names an invalid option', (name, options, field) => {
-  const create = api[name] as (options: unknown) => unknown;
+  const create = Reflect.get(api, name) as (options: unknown) => unknown;
   expect(() => create(options)).toThrow(`\`${field}\``);
 });
 

@@ -36,7 +36,7 @@ function valueSchema(type: ValueType): z.ZodType {
 }
 
 /** Derives a schema from a protobuf message, without the fields that a method takes as arguments. */
-function requestSchema({ fields }: AnySchema, ...omitted: string[]): z.ZodObject {
+function requestSchema({ fields }: Pick<AnySchema, 'fields'>, ...omitted: string[]): z.ZodObject {
   const entries = fields
     .filter(({ name }) => !omitted.includes(name))
     .map(({ name, type, repeated, presence }) => {
@@ -76,7 +76,7 @@ const watchSchema = z
   .extend({ key: aByteString });
 
 const callOptions = z.strictObject({ endpoint: aNumber, timeoutMs: aTimeout }).partial();
-const optionsOf = (request: AnySchema): z.ZodType =>
+const optionsOf = (request: Pick<AnySchema, 'fields'>): z.ZodType =>
   requestSchema(request, 'key', 'value').extend(callOptions.shape).optional();
 
 /** The arguments of each method, by position. Null stands for one that is not checked here. */
