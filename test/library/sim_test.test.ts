@@ -69,6 +69,11 @@ describe('simTest', () => {
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
 
+  it('reports that shrinking ran out of time', async () => {
+    expect(await failureOf({ seeds: 3, shrinkMs: 0 })).toContain('`shrinkMs`');
+    expect(await failureOf({ seeds: 3, shrinkMs: Infinity })).not.toContain('`shrinkMs`');
+  });
+
   it('detects state that leaks from one run into the next', async () => {
     let boots = 0;
     const leaky = callback(({ log }) => {

@@ -11,7 +11,7 @@ import {
   readLogOwner,
 } from '../../../core/serve/config/member_config.ts';
 import { patchAuthority } from '../../../core/serve/endpoints/listener.ts';
-import { DataLock } from '../../../core/serve/host/data_lock.ts';
+import { DataLock, DataLockHeldError } from '../../../core/serve/host/data_lock.ts';
 import { ReadOnlyDisk } from '../../../core/serve/host/disk.ts';
 import { ResponseQueue, InputQueue } from '../../../core/serve/host/member_host.ts';
 import { LineLog, RealClock } from '../../../core/serve/host/ports.ts';
@@ -150,6 +150,7 @@ describe('DataLock', () => {
   it('is exclusive until released', () => {
     const lock = DataLock.take(root);
     expect(() => DataLock.take(root)).toThrow(`the data directory ${root} is used by another process`);
+    expect(() => DataLock.take(root)).toThrow(DataLockHeldError);
     lock.release();
     DataLock.take(root).release();
   });
