@@ -29,8 +29,10 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
 import { formatEvent, formatScheduledFault } from '../../sim/api/run_files.ts';
-import { faultsOf } from '../../sim/faults/registry.ts';
-import { layoutOf } from '../../sim/run/layout.ts';
+import type { AnyAction } from '../../sim/faults/fault.ts';
+import { type MachineRef, mapReferences } from '../../sim/faults/fields.ts';
+import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
+import { type Layout, layoutOf } from '../../sim/run/layout.ts';
 
 const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 
@@ -107,13 +109,48 @@ function parseFaults(
   });
   let faultSchedule: readonly ScheduledFault[];
   try {
-    faultSchedule = faultsOf(scenario).parseSchedule(list, layoutOf(scenario, { members, clients }).lanes);
+    const [faults, layout] = [faultsOf(scenario), layoutOf(scenario, { members, clients })];
+    const numbered = list.map((fault) => resolveNames(fault, faults, layout));
+    faultSchedule = faults.parseSchedule(numbered, layout.lanes);
   } catch (error) {
     if (error instanceof UsageError) throw new UsageError(`detcd fork: --inject: ${error.message}`);
     throw error;
   }
   checkSites(faultSchedule);
   return faultSchedule;
+}
+
+/**
+ * Replaces the names of machines, groups and clients in a fault with their numbers. Any other value is left
+ * for `parseSchedule` to validate. Throws UsageError.
+ */
+function resolveNames(fault: object, faults: FaultRegistry, { lanes, dns, sizes }: Layout): unknown {
+  const fields = faults.find(fault as AnyAction)?.fields ?? {};
+  return mapReferences(fields, fault, (target, field) => {
+    const isClient = target === 'client';
+    const resolve = (given: MachineRef): readonly number[] => {
+      if (typeof given !== 'string') return [given];
+      const numbers = dns.resolve(given);
+      if (numbers.length > 0 && !isClient) return numbers;
+      // Clients are numbered from 1, and their lanes follow those of the machines.
+      const [first = 0] = numbers;
+      if (first > sizes.machines) return [first - sizes.machines];
+      const known = lanes.slice(isClient ? sizes.machines + 1 : 1).map(({ name }) => name);
+      throw new UsageError(
+        `\`${field}\`: there is no ${isClient ? 'client' : 'machine'} "${given}": use ${known.join(', ')}.`,
+      );
+    };
+    return {
+      one(given) {
+        const [first = 0, ...others] = resolve(given);
+        if (others.length === 0) return first;
+        throw new UsageError(
+          `\`${field}\`: ${given} is ${others.length + 1} machines: name one, such as ${lanes[first]?.name}.`,
+        );
+      },
+      many: (given) => [given].flat().flatMap(resolve),
+    };
+  });
 }
 
 /**

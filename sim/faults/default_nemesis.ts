@@ -8,7 +8,7 @@
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
-import { checkInput } from '../base/input.ts';
+import { checkInput, UsageError } from '../base/input.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
@@ -77,7 +77,7 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
   const { faults = faultFamilies, machines } = checkInput(nemesisOptionsSchema, options, 'nemesis');
   return function* (nemesis) {
     const { random } = nemesis;
-    const all = nemesis.machines(machines);
+    const all = targetsOf(nemesis, machines);
     const possible = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)]
       .filter(({ family }) => faults.includes(family))
       .map(({ start, appliesTo }) => ({
@@ -116,6 +116,16 @@ function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
   if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
   const leaders = targets.filter((each) => nemesis.believesItLeads(each));
   return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
+}
+
+/** Resolves `NemesisOptions.machines`. Throws a UsageError that names the field. */
+function targetsOf(nemesis: Nemesis, names: readonly string[] | undefined): number[] {
+  try {
+    return nemesis.machines(names);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(`\`nemesis.machines\`: ${error.message}`, ['nemesis', 'machines']);
+  }
 }
 
 /**

@@ -88,26 +88,23 @@ export const usualDisk = { syncMinMs: 0.3, syncMeanMs: 1.7 };
 const aCount = wholeNumber(0);
 const repetitions = z.union([aCount, z.literal(Infinity)]);
 
-/** The base class that holds the methods of the generic fault types. */
-class GenericVerbs {
-  readonly random: RandomStream;
+const genericVerbs = verbsOf(genericFaults);
 
-  constructor(random: RandomStream) {
-    this.random = random;
-  }
-}
-Object.assign(GenericVerbs.prototype, verbsOf(genericFaults));
-const WithVerbs = GenericVerbs as new (random: RandomStream) => GenericVerbs & VerbsOf<typeof genericFaults>;
+// The constructor adds these methods, in the same way as a run adds the verbs of its services.
+// oxlint-disable-next-line typescript/no-unsafe-declaration-merging
+export interface Nemesis extends VerbsOf<typeof genericFaults> {}
 
 /**
  * Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service.
  */
-export class Nemesis extends WithVerbs implements VerbHost {
+export class Nemesis implements VerbHost {
+  readonly random: RandomStream;
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
   constructor(host: NemesisHost, group: GroupView, random: RandomStream) {
-    super(random);
+    Object.assign(this, genericVerbs);
+    this.random = random;
     this.host = host;
     this.group = group;
   }
@@ -117,10 +114,12 @@ export class Nemesis extends WithVerbs implements VerbHost {
    * vetoes it.
    */
   inject(action: Parameters<VerbHost['inject']>[0]): boolean;
-  /** Injects a service's own fault. See `defineFault`. */
+  /** Injects a service's own fault (see `defineFault`) with these values. Returns the same as above. */
   inject<Of extends Fields>(type: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean;
   inject(actionOrType: AnyAction, values?: object): boolean {
-    const action = values === undefined ? actionOrType : { kind: actionOrType.kind, ...values };
+    // A fault without fields needs no values, so their absence does not identify the overload.
+    const isType = values !== undefined || typeof Reflect.get(actionOrType, 'apply') === 'function';
+    const action = isType ? { ...values, kind: actionOrType.kind } : actionOrType;
     const resolved = mapReferences(this.host.faults.find(action)?.fields ?? {}, action, (target) => ({
       one: (given) => (target === 'client' ? this.clientNumber(given) : this.machine(given)),
       many: (given) => this.machines(given),

@@ -91,9 +91,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const group = this.groups.get(groupName);
     if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
     const nemesis = new Nemesis(this, group, this.world.random.fork(streamLabel));
+    const builtIn = new Set(Object.keys(nemesis));
     for (const { name, hooks } of this.services) {
       for (const [verb, method] of Object.entries(hooks.verbs?.(nemesis) ?? {})) {
-        if (verb in Nemesis.prototype)
+        if (verb in Nemesis.prototype || builtIn.has(verb))
           throw new UsageError(`machines.${name}: the nemesis already has \`${verb}\`: rename that verb.`);
         // Two groups of one service have the same verbs, and those of the nemesis' own group win.
         if (name === groupName || !(verb in nemesis)) Object.assign(nemesis, { [verb]: method });

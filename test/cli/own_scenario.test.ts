@@ -34,6 +34,29 @@ it('a fork reports the injected faults that had no effect', () => {
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 
+it('a fork accepts the names of machines and groups', () => {
+  const fork = (fault: object) =>
+    detcdHere(
+      'fork',
+      'split-vote',
+      '--duration',
+      '1s',
+      '--at',
+      '500ms',
+      '--no-out',
+      '--inject',
+      JSON.stringify(fault),
+    );
+  const crash = { kind: 'crash', mode: 'drop' };
+  const digestOf = ({ out }: { out: string }) => out.match(/\b[0-9a-f]{16}\b/g);
+  const byName = fork({ ...crash, member: 'n2' });
+  expect(byName.err).toBe('');
+  expect(digestOf(byName)).toEqual(digestOf(fork({ ...crash, member: 2 })));
+  expect(fork({ kind: 'link', from: ['c1'], to: 'etcd', settings: { lossPer10k: 1 } }).err).toBe('');
+  expect(fork({ ...crash, member: 'z' }).err).toContain('`member`: there is no machine "z"');
+  expect(fork({ ...crash, member: 'etcd' }).err).toContain('name one, such as n1');
+});
+
 it("a user's scenario can be checked for determinism", () => {
   const { out, err, code } = detcdHere('check', '--determinism', file, ...short);
   expect(err).toBe('');

@@ -117,6 +117,20 @@ describe("a service's own fault", () => {
     expect(run.state.services['spare']).toEqual(new Map([[8, 0]]));
   });
 
+  it('needs no values if it has no fields', () => {
+    const ring = defineFault({ kind: 'ring', fields: {}, apply() {}, describe: () => 'ring' });
+    const { info } = runScenario(
+      requestFor({
+        machines: { oven: { ...ovens, faults: [ring] } },
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(1);
+          nemesis.inject(ring as never);
+        },
+      }),
+    );
+    expect(info.faultSchedule).toMatchObject([{ kind: 'ring' }]);
+  });
+
   it('is replayed, and shown without its definition', () => {
     const { info } = decodeRunFile(encodeRunFile(runScenario(request)));
     expect(runScenario({ ...request, faultSchedule: info.faultSchedule }).info.digest).toBe(info.digest);

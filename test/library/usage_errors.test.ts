@@ -17,7 +17,7 @@ import {
 import { runSimTest } from '../../sim/api/sim_test.ts';
 import { runUserScript } from '../../sim/world/script.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
-import { detcdHere } from '../cli/run_here.ts';
+import { detcdHere, detcdIn } from '../cli/run_here.ts';
 
 const usual = "name: 'mine', clients: 1, durationMs: 100, *nemesis() {}";
 
@@ -55,7 +55,6 @@ it.each([
     'unknown field `success[0].put.vaule`',
   ],
   ["*workload(client) { yield* client.get('a', { serializable: true }); }", 'get(...): expected no options'],
-  ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
   ['machines: { etcd: etcd({ prevote: false }) }', 'unknown field `prevote`. Did you mean preVote?'],
   [
     "machines: { etcd: etcd({ quotaBytes: '1 MB' }) }",
@@ -204,4 +203,13 @@ it('a syntax error is reported with its line, and File and Event use the machine
   const stamps =
     "console.log(new File([], 'a').lastModified - Date.now(), new Event('a').timeStamp - performance.now())";
   expect(simulated({ 'a.js': stamps }).lines).toEqual(['0 0']);
+});
+
+it.each([
+  ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
+  ["*workload() {}, nemesis: { machines: ['z'] }", '`nemesis.machines`: there is no machine "z"'],
+])('names the field during the run: %s', (fields, message) => {
+  const text = `import { callback } from 'detcd'; export default { durationMs: 1000, ${fields} }`;
+  const { err, code } = detcdIn(project({ 'a.mjs': text }), 'run', './a.mjs', '--no-out');
+  expect([code, err]).toEqual([2, expect.stringContaining(message)]);
 });
