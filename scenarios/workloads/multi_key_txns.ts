@@ -12,6 +12,8 @@ import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weigh
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { multiKeySchema } from './options.ts';
 
 /** An operation that `multiKeyTxns` can perform on a group of keys. */
 export type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
@@ -55,6 +57,7 @@ interface MixedGroup {
  * export default scenario({ workload: multiKeyTxns({ groups: 2 }), check: checkMultiKeyTxns });
  */
 export function multiKeyTxns(options: Partial<MultiKeyOptions> = {}): Workload {
+  checkInput(multiKeySchema, options, 'multiKeyTxns()');
   return (client) => new MultiKeyTxns(client, { ...multiKeyDefaults, ...options }).run();
 }
 

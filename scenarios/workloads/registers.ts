@@ -6,6 +6,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { registersSchema } from './options.ts';
 
 /** Options of `registers`. `mixedRegisters` has typical values. */
 export interface RegistersOptions extends Partial<TrafficOptions> {
@@ -46,6 +48,7 @@ export const mixedRegisters: RegistersOptions = {
  * export default scenario({ clients: 4, workload: registers({ ...mixedRegisters, keys: 2 }) });
  */
 export function registers(options: RegistersOptions): Workload {
+  checkInput(registersSchema, options, 'registers()');
   return amongAnyCalls({ ...trafficDefaults, ...options }, (client) => registerClient(client, options));
 }
 

@@ -11,6 +11,8 @@ import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { v2TrafficSchema } from './options.ts';
 
 /** Options of `v2Traffic`. */
 export interface V2TrafficOptions {
@@ -66,6 +68,7 @@ export const halvingsMax = 4;
  * });
  */
 export function v2Traffic(options: V2TrafficOptions): Workload {
+  checkInput(v2TrafficSchema, options, 'v2Traffic()');
   const { members, pauseMeanMs } = options;
   return function* (client): Script {
     const { random } = client;

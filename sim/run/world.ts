@@ -132,6 +132,8 @@ export class World implements Topology {
    * @internal
    */
   readonly messageTypes: string[] = [];
+  /** See `RunInfo.unseededWarnings`. */
+  readonly unseededWarnings = new Set<string>();
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */

@@ -91,6 +91,8 @@ export type {
   CheckResult,
   Property,
   PropertyReport,
+  SourceFile,
+  SourceLine,
   SourceLocation,
   Violation,
   ViolationContext,
