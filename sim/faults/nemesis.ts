@@ -101,6 +101,7 @@ export interface Nemesis extends FaultMethods {}
  * Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service.
  */
 export class Nemesis implements VerbHost {
+  /** The script's random stream. Draw every random choice from it. */
   readonly random: RandomStream;
   private readonly host: NemesisHost;
   private readonly group: GroupView;

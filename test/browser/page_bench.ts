@@ -29,11 +29,11 @@ const queries = ['type:append', 'node:n1 kind:deliver', 'key:x', 'drop:true t:1s
 interface Metric {
   readonly name: string;
   readonly unit: string;
-  readonly bar: number;
+  readonly limit: number;
   readonly values: number[];
 }
 
-const target = (name: string, unit: string, most: number): Metric => ({ name, unit, bar: most, values: [] });
+const target = (name: string, unit: string, limit: number): Metric => ({ name, unit, limit, values: [] });
 
 const metrics = {
   load: target('load to first picture', 'ms', 1000),
@@ -124,12 +124,12 @@ async function main(): Promise<void> {
     await browser.close();
     await files.close();
   }
-  for (const { name, unit, bar: most, values } of Object.values(metrics)) {
+  for (const { name, unit, limit, values } of Object.values(metrics)) {
     const best = Math.min(...values);
     const shown = `${best.toFixed(1)} ${unit}`.padStart(12);
     const all = values.map((value) => value.toFixed(1)).join(', ');
     process.stdout.write(
-      `${best <= most ? 'ok  ' : 'MISS'} ${name.padEnd(28)}${shown}  target ${most} ${unit}  (${all})\n`,
+      `${best <= limit ? 'ok  ' : 'MISS'} ${name.padEnd(28)}${shown}  target ${limit} ${unit}  (${all})\n`,
     );
   }
 }

@@ -149,6 +149,9 @@ describe.concurrent.for([
     const first = await sh(command, folder);
     expect(first).toEqual({ code: 1, output: expect.stringContaining('occurred twice') });
     const reproduce = /reproduce: (.*)/.exec(first.output.replaceAll('\\\\', '\\'))?.[1] ?? '';
-    expect(await sh(reproduce, folder)).toEqual({ code: 1, output: expect.stringContaining('occurred twice') });
+    expect(await sh(reproduce, folder)).toEqual({
+      code: 1,
+      output: expect.stringContaining('occurred twice'),
+    });
   });
 });

@@ -109,6 +109,9 @@ function recipesOf(types) {
 function omitImplementationDetails(project) {
   const isPublic = (type) => type.reflection !== undefined || type.name === 'Error';
   for (const type of project.getReflectionsByKind(ReflectionKind.ClassOrInterface)) {
+    if (type.extendedTypes?.every(isPublic) === false) type.typeHierarchy = undefined;
+    for (const member of type.children ?? [])
+      if (member.inheritedFrom && !isPublic(member.inheritedFrom)) member.inheritedFrom = undefined;
     type.extendedTypes = type.extendedTypes?.filter(isPublic);
     type.implementedTypes = type.implementedTypes?.filter(isPublic);
   }
