@@ -50,7 +50,7 @@ describePage("the viewer's language", (stage) => {
     await page.waitForSelector('.try li');
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
     await expectChinese(page, '.try');
-    for (const words of ['草率', 'careless upgrade']) {
+    for (const query of ['草率', 'careless upgrade']) {
       await page.locator('.find').fill(query);
       expect(await page.locator('.try a').count()).toBe(1);
     }

@@ -52,7 +52,8 @@ describePage('legibility', (stage) => {
       expect(await whole(page, '.verdict span:last-child'), `at ${width}`).toBe(true);
     }
     const marks = await page.locator('.checks .status').allInnerTexts();
-    expect(marks).toEqual(marks.toSorted((a, b) => Number(b === 'violated') - Number(a === 'violated')));
+    expect(marks).toEqual(marks.toSorted((a, b) => Number(b === 'failed') - Number(a === 'failed')));
+    expect(marks[0]).toBe('failed');
     expect([...(await texts(page)).keys()].filter((text) => /^(\S )?\u2026$/.test(text))).toEqual([]);
 
     // In a short lane, a bar's dashed outline must not cross its label.

@@ -5,4 +5,4 @@ export const commandKeys: readonly {
   readonly keys: readonly string[];
   readonly shown: string;
   readonly description: string;
-}[] = commands.map(({ keys, shown, description: description }) => ({ keys, shown, description }));
+}[] = commands.map(({ keys, shown, description }) => ({ keys, shown, description }));

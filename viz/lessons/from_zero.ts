@@ -116,7 +116,7 @@ const agree: Lesson = {
       },
       reveal: returnedAnd(copied(2, 2)),
       answer: ({ run }) =>
-        t`Two copies are now 2, and c1 gets the reply “done”. But ${nameOf(run, isolated(run))} still has 1.`,
+        t`Two copies are now 2, and c1 receives the reply “done”. But ${nameOf(run, isolated(run))} still has 1.`,
       assert: {
         claim: 'The client got “done”. Two machines have 2, and the one that is cut off has 1.',
         holds: ({ run, at, shown }) =>

@@ -24,8 +24,8 @@ export interface Operation {
   readonly kind: number;
   readonly key: string;
   /**
-   * The request's kind, such as 'put', 'range', 'leaseGrant' or 'defragment'. It is 'other' for a request to a
-   * system other than etcd.
+   * The request's kind, such as 'put', 'range', 'leaseGrant' or 'defragment'. It is 'other' for a request to
+   * a system other than etcd.
    */
   readonly method: string;
   /** The fields of the request's JSON, such as `value`. */

@@ -135,7 +135,7 @@ describe('the lessons from zero', () => {
           const news = (event: number): string =>
             newsAt(scene.run, scene.run.trace.timesNs[event] as number, lesson.plain ?? null);
           const texts = [text, news(scene.at), question.prompt, ...question.choices, answer, assert.claim];
-          return [...texts.map((text) => renderText(text, scene)), news(scene.shown)];
+          return [...texts.map((each) => renderText(each, scene)), news(scene.shown)];
         }),
         translated(lesson.end),
       ])

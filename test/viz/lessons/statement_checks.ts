@@ -55,7 +55,7 @@ const agree: StatementChecks[] = [
       !w.during(`${away} deliver`),
     ],
     'Now c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
-    'Two copies are now 2, and c1 gets the reply “done”.': (w) => [
+    'Two copies are now 2, and c1 receives the reply “done”.': (w) => [
       w.holding(2, w.shown).length === 2,
       w.during('c1 return ok'),
     ],
