@@ -72,7 +72,7 @@ export type {
   WatchOptions,
   WatchHandle,
   WatchUpdate,
-  Effect,
+  ClientEffect,
 } from '../core/client/api.ts';
 export type { RecipeResult, RecipeFailure } from '../core/client/recipes/attempt.ts';
 export { ownedBy, type Ownership, type FencedWrite } from '../core/client/recipes/lock.ts';
@@ -114,5 +114,5 @@ export type {
 export type { DefragmentResponse } from '../core/api/maintenance.ts';
 export type { ClientRequest, SuccessResponse } from '../core/api/rpcs.ts';
 export type { LeaseId, KeyValue } from '../core/store/mvcc/revision.ts';
-export type { Event, EventType, WatchFilter } from '../core/store/watch/messages.ts';
+export type { WatchEvent, EventType, WatchFilter } from '../core/store/watch/messages.ts';
 export * from '../sim/services/etcd/recipes.ts';

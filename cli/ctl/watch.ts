@@ -7,7 +7,7 @@ import { type ByteString, emptyByteString, fromText, toText } from '../../core/b
 import type { WatchHandle, WatchOptions } from '../../core/client/api.ts';
 import type { ClientObserver } from '../../core/client/calls.ts';
 import { endOfKeys, prefixEnd } from '../../core/client/keys.ts';
-import type { Event } from '../../core/store/watch/messages.ts';
+import type { WatchEvent } from '../../core/store/watch/messages.ts';
 import type { CtlClient } from './client.ts';
 import type { Ctl, CtlArguments, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
@@ -176,7 +176,7 @@ ETCD_WATCH_KEY, _VALUE, _EVENT_TYPE and _REVISION in its environment. ETCDCTL_WA
   },
 };
 
-function eventLines({ type, kv, prev_kv: previous }: Event, hex: boolean): ByteString {
+function eventLines({ type, kv, prev_kv: previous }: WatchEvent, hex: boolean): ByteString {
   return join([
     lines(type),
     previous === undefined ? emptyByteString : pairLines(previous, hex),
@@ -184,7 +184,7 @@ function eventLines({ type, kv, prev_kv: previous }: Event, hex: boolean): ByteS
   ]);
 }
 
-function eventFields({ type, kv, prev_kv: previous }: Event): ByteString {
+function eventFields({ type, kv, prev_kv: previous }: WatchEvent): ByteString {
   return join([
     fieldLine('Type', type),
     previous === undefined ? emptyByteString : pairFields('Prev', previous),

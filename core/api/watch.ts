@@ -1,5 +1,5 @@
 /** etcd's Watch service: one bidirectional stream that carries any number of watchers. */
-import type { Event, EventType, WatchCreateRequest, WatchFilter } from '../store/watch/messages.ts';
+import type { WatchEvent, EventType, WatchCreateRequest, WatchFilter } from '../store/watch/messages.ts';
 import { header, keyValue } from './kv.ts';
 import {
   bool,
@@ -20,7 +20,7 @@ import {
   unionSchema,
 } from './schema.ts';
 
-export type { Event, EventType, WatchCreateRequest, WatchFilter };
+export type { WatchEvent, EventType, WatchCreateRequest, WatchFilter };
 
 const filterType = enumSchema('etcdserverpb.WatchCreateRequest.FilterType', ['NOPUT', 'NODELETE']);
 const eventType = enumSchema('mvccpb.Event.EventType', ['PUT', 'DELETE']);
@@ -74,7 +74,7 @@ export const watchRequest = unionSchema<WatchRequest, Message<typeof watchReques
   },
 );
 
-export const event = schemaOf<Event>('mvccpb.Event', {
+export const event = schemaOf<WatchEvent>('mvccpb.Event', {
   // A server only ever sends the two known event types.
   type: enumeration(1, eventType) as Field<EventType, false>,
   kv: message(2, keyValue),

@@ -4,9 +4,9 @@
  *     const put = yield* client.put(bytes('a'), bytes('1'));
  *     if (put.status === 'unknown') ...      // indeterminate: the write may have been applied
  *
- * An `Effect` is plain data. The script's driver passes it to a `Client` (client.ts) and resumes the script
- * with the result. The driver is the simulator's scheduler, or `detcd ctl` with real connections, so the same
- * script runs in both.
+ * A `ClientEffect` is plain data. The script's driver passes it to a `Client` (client.ts) and resumes the
+ * script with the result. The driver is the simulator's scheduler, or `detcd ctl` with real connections, so
+ * the same script runs in both.
  */
 import type { AuthenticateResponse } from '../api/auth.ts';
 import type { ErrorResponse } from '../api/errors.ts';
@@ -41,7 +41,7 @@ import { type BugSwitches, noBugs } from '../bugs.ts';
 import { nsPerMs } from '../limits.ts';
 import type { Random } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
-import type { Event, WatchCreateRequest } from '../store/watch/messages.ts';
+import type { WatchEvent, WatchCreateRequest } from '../store/watch/messages.ts';
 
 /** The operations available to scripts and recipes. Keys and values are byte strings: see `keys.ts`. */
 export interface EtcdClient {
@@ -164,7 +164,7 @@ export interface WatchHandle {
 /** One update from a watch. `compacted` and `canceled` are final: `next` keeps returning them. */
 export type WatchUpdate =
   /** Events in order. A revision is never split across updates. */
-  | { readonly kind: 'events'; readonly revision: number; readonly events: readonly Event[] }
+  | { readonly kind: 'events'; readonly revision: number; readonly events: readonly WatchEvent[] }
   /**
    * All events up to this revision were delivered. Sent only with `progress_notify` or after `progress()`.
    */
@@ -207,7 +207,7 @@ export type KeeperState =
  * An operation that a script yields, as plain data. The driver (the simulator's scheduler, or a real client's
  * event loop) performs it and resumes the script with the result documented on each variant.
  */
-export type Effect =
+export type ClientEffect =
   /** Result: Outcome<SuccessResponse>. */
   | { readonly kind: 'request'; readonly request: ClientRequest; readonly options: CallOptions }
   /** Result: undefined, after the delay. */
@@ -239,10 +239,10 @@ export type WatchId = number;
 export type KeeperId = number;
 
 /** A client's script, or a part of one: `const got = yield* client.get(key)`. */
-export type Task<Result = void> = Generator<Effect, Result, unknown>;
+export type Task<Result = void> = Generator<ClientEffect, Result, unknown>;
 
-/** Yields one effect and returns its result, whose type is documented on the `Effect` variant. */
-function* perform<Result>(effect: Effect): Task<Result> {
+/** Yields one effect and returns its result, whose type is documented on the `ClientEffect` variant. */
+function* perform<Result>(effect: ClientEffect): Task<Result> {
   return (yield effect) as Result;
 }
 

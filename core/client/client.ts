@@ -9,7 +9,7 @@ import type { NodeId, RequestId } from '../base/ids.ts';
 import { watchWindow } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
-import type { CallOptions, Effect, KeeperId, KeeperState, Outcome } from './api.ts';
+import type { CallOptions, ClientEffect, KeeperId, KeeperState, Outcome } from './api.ts';
 import {
   Balancer,
   type Balancing,
@@ -85,7 +85,7 @@ export class Client {
 
   // --- effects
 
-  begin(effect: Effect): EffectStart {
+  begin(effect: ClientEffect): EffectStart {
     switch (effect.kind) {
       case 'request':
         return this.call(effect.request, effect.options);
@@ -109,7 +109,7 @@ export class Client {
   }
 
   private beginWatchOrKeeper(
-    effect: Extract<Effect, { kind: `watch${string}` | `keep${string}` }>,
+    effect: Extract<ClientEffect, { kind: `watch${string}` | `keep${string}` }>,
   ): EffectStart {
     const { watches, keepers } = this;
     switch (effect.kind) {

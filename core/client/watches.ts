@@ -19,7 +19,7 @@ import { fromText, toText } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 import { nsPerMs, watchReopenMaxMs, watchReopenMinMs } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
-import { type Event, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
+import { type WatchEvent, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
 import type { WatchUpdate, WatchId, WatchOptions } from './api.ts';
 import type { Balancer, ClientObserver, ClientPorts, SignIn, Timers, WaitId } from './calls.ts';
 
@@ -261,7 +261,7 @@ class Watch {
   private nextRevision: number;
   private readonly updates: WatchUpdate[] = [];
   /** Events of a fragmented response that is not complete yet. */
-  private fragments: Event[] = [];
+  private fragments: WatchEvent[] = [];
   /** True while a progress request is outstanding. */
   private wantsProgress = false;
   private last: WatchUpdate | null = null;
@@ -330,9 +330,9 @@ class Watch {
     );
   }
 
-  private onEvents(events: readonly Event[], revision: number): void {
+  private onEvents(events: readonly WatchEvent[], revision: number): void {
     // Responses never split a revision after reassembly, so the last revision is complete.
-    this.nextRevision = (events.at(-1) as Event).kv.mod_revision + 1;
+    this.nextRevision = (events.at(-1) as WatchEvent).kv.mod_revision + 1;
     this.updates.push({ kind: 'events', revision, events });
   }
 

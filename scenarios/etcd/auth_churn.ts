@@ -1,9 +1,9 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 
-function tried({ notes }: Observed, succeeded: boolean): boolean {
+function tried({ notes }: WorkloadRecord, succeeded: boolean): boolean {
   return notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded === succeeded);
 }
 

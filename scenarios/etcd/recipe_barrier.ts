@@ -10,7 +10,7 @@ import {
 } from '../../sim/services/etcd/checkers/recipes/barriers.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import {
   checkOf,
@@ -117,7 +117,7 @@ function* takePart(client: WorkloadClient, round: string, parts: typeof barrierP
   return true;
 }
 
-function passagesOf(observed: Observed, from: Topic<Round>, to: Topic<Round>): Passage[] {
+function passagesOf(observed: WorkloadRecord, from: Topic<Round>, to: Topic<Round>): Passage[] {
   const ends = to.of(observed);
   return from.of(observed).map((note) => {
     const { round } = note.data;
@@ -126,7 +126,7 @@ function passagesOf(observed: Observed, from: Topic<Round>, to: Topic<Round>): P
   });
 }
 
-function closuresOf(observed: Observed): Closure[] {
+function closuresOf(observed: WorkloadRecord): Closure[] {
   const openings = opening.of(observed);
   return closing.of(observed).map(({ ns, data: { fromNs } }) => {
     const releasedNs = openings.find((each) => each.ns >= ns)?.ns ?? null;
@@ -134,13 +134,13 @@ function closuresOf(observed: Observed): Closure[] {
   });
 }
 
-function barrierFacts(observed: Observed): { readonly rounds: number; readonly cameAgain: number } {
+function barrierFacts(observed: WorkloadRecord): { readonly rounds: number; readonly cameAgain: number } {
   const rounds = new Set(left.of(observed).map(({ data }) => data.round));
   const again = cameAgain.of(observed).filter(({ data }) => rounds.has(data.round));
   return { rounds: rounds.size, cameAgain: again.length };
 }
 
-function checkBarrierProperties(observed: Observed): PropertyReport[] {
+function checkBarrierProperties(observed: WorkloadRecord): PropertyReport[] {
   const entries = passagesOf(observed, came, passed);
   // Exclude rounds in which a participant lost its session, because the others must treat it as having left.
   // Also exclude rounds in which one was still waiting when the run ended.

@@ -5,7 +5,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers, type View } from '../../sim/services/etcd/checkers/recipes/followers.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -106,7 +106,7 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
   }
 }
 
-function configFacts(observed: Observed): { readonly views: number; readonly reloads: number } {
+function configFacts(observed: WorkloadRecord): { readonly views: number; readonly reloads: number } {
   return { views: view.of(observed).length, reloads: reloaded.of(observed).length };
 }
 
@@ -115,7 +115,7 @@ function lastFollowers(views: readonly View[], clientOf: (position: number) => s
   return [...new Map(views.map(({ follower: name }, at) => [clientOf(at), name])).values()];
 }
 
-function checkConfigRecipe(observed: Observed): PropertyReport[] {
+function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const [end] = last.of(observed);

@@ -9,7 +9,7 @@ import {
 } from '../../sim/services/etcd/checkers/recipes/discovery.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -114,7 +114,7 @@ function noteListing(client: WorkloadClient, all: Set<string>, instance: string,
   else all.delete(instance);
 }
 
-function registrationsOf(observed: Observed): Registration[] {
+function registrationsOf(observed: WorkloadRecord): Registration[] {
   const crashes = new Map(crashing.of(observed).map((note) => [note.data.instance, note]));
   const leaves = new Map(quitting.of(observed).map(({ ns, data }) => [data.instance, ns]));
   const renewals = new Map(living.of(observed).map(({ data }) => [data.instance, data.renewedNs]));
@@ -127,13 +127,13 @@ function registrationsOf(observed: Observed): Registration[] {
   }));
 }
 
-function discoveryFacts(observed: Observed): { readonly expired: number } {
+function discoveryFacts(observed: WorkloadRecord): { readonly expired: number } {
   const crashed = new Set(crashing.of(observed).map(({ data }) => data.instance));
   const gone = listing.of(observed).filter(({ data }) => !data.listed && crashed.has(data.instance));
   return { expired: new Set(gone.map(({ data }) => data.instance)).size };
 }
 
-function checkDiscoveryRecipe(observed: Observed): PropertyReport[] {
+function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
   const registrations = registrationsOf(observed);
   const notes = listing.of(observed);
   const sightings = notes.map((note): Sighting => ({ watcher: nameOf(note), ns: note.ns, ...note.data }));

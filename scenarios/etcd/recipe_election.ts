@@ -11,7 +11,7 @@ import {
 } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import {
   checkOf,
@@ -102,7 +102,7 @@ function* lead(client: WorkloadClient, session: Session, leadership: Ownership, 
   yield* election.resign(leadership, 3000);
 }
 
-function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[] {
+function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: number })[] {
   const given = new Map(resigning.of(observed).map(({ ns, data }) => [data.token, ns]));
   const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
   return elected.of(observed).map((note) => {
@@ -120,11 +120,11 @@ function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[
   });
 }
 
-function electionFacts(observed: Observed): { readonly overlaps: number; readonly refused: number } {
+function electionFacts(observed: WorkloadRecord): { readonly overlaps: number; readonly refused: number } {
   return { overlaps: checkExclusion(holdsOf(observed), []).overlaps, refused: refused.of(observed).length };
 }
 
-function checkElectionRecipe(observed: Observed): PropertyReport[] {
+function checkElectionRecipe(observed: WorkloadRecord): PropertyReport[] {
   const holds = holdsOf(observed);
   const sightings = seen.of(observed);
   const proclamations = proclaiming.of(observed).map(({ data }) => ({ election: 'the election', ...data }));

@@ -5,7 +5,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers } from '../../sim/services/etcd/checkers/recipes/followers.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg, verbatim } from '../../sim/base/message.ts';
@@ -136,12 +136,12 @@ function contentOf(
   return pairs.map(({ key, value }) => `${text(key).slice(prefixLength)}=${text(value)}`).join(' ');
 }
 
-function mirrorFacts(observed: Observed): { readonly lost: number; readonly reloads: number } {
+function mirrorFacts(observed: WorkloadRecord): { readonly lost: number; readonly reloads: number } {
   const lost = resumed.of(observed).filter(({ data }) => data.why === 'lost').length;
   return { lost, reloads: reloaded.of(observed).length };
 }
 
-function checkMirrorRecipe(observed: Observed): PropertyReport[] {
+function checkMirrorRecipe(observed: WorkloadRecord): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const compared = views.filter(({ follower }) => follower === 'source').length;

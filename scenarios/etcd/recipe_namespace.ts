@@ -3,10 +3,10 @@ import type { EtcdClient } from '../../core/client/api.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
 import { withNamespace } from '../../core/client/recipes/namespace.ts';
 import type { KeyValue } from '../../core/store/mvcc/revision.ts';
-import type { Event } from '../../core/store/watch/messages.ts';
+import type { WatchEvent } from '../../core/store/watch/messages.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -100,7 +100,7 @@ class Tenant {
     }
   }
 
-  private checkEvents(events: readonly Event[]): void {
+  private checkEvents(events: readonly WatchEvent[]): void {
     for (const { type, kv, prev_kv } of events) {
       this.checkPairs(type === 'PUT' ? [kv] : [], 'watch');
       this.checkPairs(prev_kv === undefined ? [] : [prev_kv], 'watch');
@@ -128,7 +128,7 @@ class Tenant {
   }
 }
 
-function namespaceFacts(observed: Observed): { readonly pairs: number; readonly removed: number } {
+function namespaceFacts(observed: WorkloadRecord): { readonly pairs: number; readonly removed: number } {
   const last = new Map(totals.of(observed).map(({ client, data }) => [client, data]));
   const all = [...last.values()];
   return {
@@ -137,7 +137,7 @@ function namespaceFacts(observed: Observed): { readonly pairs: number; readonly 
   };
 }
 
-function checkNamespaceRecipe(observed: Observed): PropertyReport[] {
+function checkNamespaceRecipe(observed: WorkloadRecord): PropertyReport[] {
   const { pairs, removed } = namespaceFacts(observed);
   return [
     {

@@ -6,7 +6,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers } from '../../sim/services/etcd/checkers/recipes/followers.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -87,11 +87,11 @@ function serveMetadata(client: WorkloadClient, metadata: AnyMetadata, address: s
   return self.map(([name, value]) => `${name}=${value}`).join(', ');
 }
 
-function metadataFacts(observed: Observed): { readonly reloads: number } {
+function metadataFacts(observed: WorkloadRecord): { readonly reloads: number } {
   return { reloads: reloaded.of(observed).length };
 }
 
-function checkMetadataRecipe(observed: Observed): PropertyReport[] {
+function checkMetadataRecipe(observed: WorkloadRecord): PropertyReport[] {
   const notes = served.of(observed);
   const views = notes.map((note) => ({ follower: nameOf(note), ...note.data }));
   const final = views.reduce((a, b) => (b.revision > a.revision ? b : a), { revision: 0, content: '' });

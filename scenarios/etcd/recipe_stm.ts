@@ -10,7 +10,7 @@ import {
 import { checkBalances, checkTransactions } from '../../sim/services/etcd/checkers/recipes/transactions.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -100,12 +100,12 @@ function* transfer(txn: StmTransaction, from: ByteString, to: ByteString, amount
   return null;
 }
 
-function bankFacts(observed: Observed): { readonly conflicts: number; readonly balances: number } {
+function bankFacts(observed: WorkloadRecord): { readonly conflicts: number; readonly balances: number } {
   const conflicts = committed.of(observed).reduce((sum, { data }) => sum + data.conflicts, 0);
   return { conflicts, balances: balance.of(observed).length };
 }
 
-function checkStmRecipe(observed: Observed): PropertyReport[] {
+function checkStmRecipe(observed: WorkloadRecord): PropertyReport[] {
   const transactions = committed.of(observed);
   const balances = balance.of(observed);
   return [

@@ -1,6 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/v2.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Weights } from '../workloads/traffic.ts';
 import { type V2Choice, v2Traffic } from '../workloads/v2_traffic.ts';
 import { checkV2Watchers, v2Watcher, v2WatcherTopics } from '../workloads/v2_watches.ts';
@@ -84,11 +84,11 @@ export const v2Watches: EtcdScenario = {
   ],
 };
 
-function noted(topic: string): (observed: Observed) => boolean {
+function noted(topic: string): (observed: WorkloadRecord) => boolean {
   return ({ notes }) => notes.some((note) => note.topic === topic);
 }
 
-function receivedExpiry({ notes }: Observed): boolean {
+function receivedExpiry({ notes }: WorkloadRecord): boolean {
   return notes.some(
     ({ topic, data }) =>
       topic === v2WatchTopics.received &&

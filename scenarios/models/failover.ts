@@ -16,7 +16,7 @@ import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import type { Client } from '../../sim/run/clients.ts';
 import { type ModelScenario, nodes } from './model_scenario.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Comparison } from './detection.ts';
 import { Store as RangeStore } from './multiraft.ts';
@@ -82,7 +82,7 @@ class Tally {
   /** Each client's latest key, ordered from least to most recently written. */
   private readonly newest = new Map<number, string>();
 
-  recordWaits(observed: Observed): readonly [] {
+  recordWaits(observed: WorkloadRecord): readonly [] {
     this.waitMs = longestWaitMs(observed);
     return [];
   }
@@ -113,7 +113,7 @@ class Tally {
   }
 }
 
-function longestWaitMs({ notes }: Observed): number {
+function longestWaitMs({ notes }: WorkloadRecord): number {
   const last = new Map<number, number>();
   const waitsMs = notes.map(({ client, ns }) => {
     const beforeNs = last.get(client) ?? ns;

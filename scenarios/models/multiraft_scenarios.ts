@@ -12,7 +12,7 @@ import { isBroken, checkIsolation } from '../../sim/checkers/transactions/levels
 import { modelScenario, nodes, serialFaults, type ModelScenario } from './model_scenario.ts';
 import type { Client } from '../../sim/run/clients.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
@@ -120,7 +120,7 @@ function checkRanges(machines: readonly NodeState[]): StructuredMessage | null {
     : msg('multiraft/no-leader', 'the range starting at "{start}" has no leader', { start: next });
 }
 
-function checkTransactionsFinish({ woundDown, healedNs, clients }: Observed): PropertyReport {
+function checkTransactionsFinish({ woundDown, healedNs, clients }: WorkloadRecord): PropertyReport {
   return {
     id: 'multiraft/transactions-finish',
     guarantee: 'Once faults stop, every transaction commits or rolls back, whatever locks were left behind.',
@@ -152,14 +152,14 @@ function* failingCoordinators(nemesis: Nemesis): Script {
 
 const noted =
   (wanted: string) =>
-  ({ notes }: Observed) =>
+  ({ notes }: WorkloadRecord) =>
     notes.some(({ topic }) => topic === wanted);
 
 /** Builds a scenario whose clients call `transact` in a loop. */
 function transactionScenario(
   definition: Pick<ModelScenario, 'name' | 'description' | 'nemesis'>,
   transact: (client: Client, router: Router) => Script,
-  checkHistory: (observed: Observed) => readonly PropertyReport[],
+  checkHistory: (observed: WorkloadRecord) => readonly PropertyReport[],
 ): ModelScenario {
   return modelScenario({
     ...definition,
@@ -214,7 +214,7 @@ function* bank(client: Client, router: Router): Script {
   yield* transaction.commit('snapshot');
 }
 
-function checkBank({ notes }: Observed): readonly PropertyReport[] {
+function checkBank({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const total = keys.length * firstBalance;
   const audits = notes.filter(({ topic }) => topic === 'total');
   const violations = audits
@@ -266,7 +266,7 @@ function lists(isolation: Isolation) {
  * Rebuilds the transaction history. A transaction whose client crashed during the commit has an unknown
  * outcome.
  */
-function transactionsIn({ notes }: Observed): Recorded[] {
+function transactionsIn({ notes }: WorkloadRecord): Recorded[] {
   const found = new Map<number, Recorded>();
   const begun = new Map<number, number>();
   notes.forEach(({ client, topic, data, ns }, at) => {
@@ -290,7 +290,7 @@ function transactionsIn({ notes }: Observed): Recorded[] {
  * Checks the history against `level`. An anomaly that only a stronger level forbids is reported, but passes.
  */
 function checkLists(level: string) {
-  return (observed: Observed): readonly PropertyReport[] => {
+  return (observed: WorkloadRecord): readonly PropertyReport[] => {
     const all = transactionsIn(observed);
     const anomalies = checkIsolation(all, virtualTime).anomalies.map(
       ({ name, messageId, fields, message, breaks, transactions }) => ({

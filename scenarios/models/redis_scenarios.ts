@@ -16,7 +16,7 @@ import {
 import type { Client } from '../../sim/run/clients.ts';
 import { impossible } from '../../sim/checkers/linearizability/model.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
-import type { Observed, HistoryModel } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord, HistoryModel } from '../../sim/run/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
@@ -113,7 +113,7 @@ interface Write {
 }
 
 /** Returns all acknowledged writes, and those that were lost. */
-export function lostWrites({ notes }: Observed): {
+export function lostWrites({ notes }: WorkloadRecord): {
   readonly writes: readonly Write[];
   readonly lost: readonly Write[];
 } {
@@ -192,7 +192,7 @@ const none = (): readonly Write[] => [];
 
 const loses = (goal: string) => ({
   goal,
-  when: (observed: Observed) => lostWrites(observed).lost.length > 0,
+  when: (observed: WorkloadRecord) => lostWrites(observed).lost.length > 0,
 });
 
 // --- invariants of every scenario

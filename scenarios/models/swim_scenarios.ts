@@ -7,7 +7,7 @@
  *     n4 reports n3 as dead        last detection
  */
 import type { Client } from '../../sim/run/clients.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
@@ -70,7 +70,7 @@ export interface DetectionStats {
 export function computeDetectionStats({
   notes,
   healedNs,
-}: Pick<Observed, 'notes' | 'healedNs'>): DetectionStats {
+}: Pick<WorkloadRecord, 'notes' | 'healedNs'>): DetectionStats {
   const absences: Absence[] = [];
   const gone = new Map<number, Absence>();
   const views = new Map<number, MembershipView>();
@@ -123,7 +123,7 @@ const check = (
   violations: messages.map(([message, atMs]) => ({ ...message, atNs: atMs * 1e6 })),
 });
 
-function checkCompleteness(observed: Observed): PropertyReport {
+function checkCompleteness(observed: WorkloadRecord): PropertyReport {
   const { absences } = computeDetectionStats(observed);
   const members = [...new Set(observed.notes.map(({ data }) => (data as ViewRecord).member))];
   const boundMs = learnMsMax(members.length);
@@ -149,7 +149,7 @@ function checkCompleteness(observed: Observed): PropertyReport {
   return check('swim/completeness', guarantee, describeDetection(observed), late);
 }
 
-function checkAccuracy(observed: Observed): PropertyReport {
+function checkAccuracy(observed: WorkloadRecord): PropertyReport {
   const { falsePositives } = computeDetectionStats(observed);
   const guarantee =
     'A machine that is only slow learns that it is suspected, and refutes in time (SWIM paper, section 4.2).';
@@ -168,7 +168,7 @@ function checkAccuracy(observed: Observed): PropertyReport {
 }
 
 /** Reports false positives without failing, because a partition is indistinguishable from a crash. */
-function reportFalsePositives(observed: Observed): PropertyReport {
+function reportFalsePositives(observed: WorkloadRecord): PropertyReport {
   const { falsePositives } = computeDetectionStats(observed);
   const guarantee = 'No running machine is declared dead.';
   const plain = { id: 'swim/accuracy', guarantee, detail: describeDetection(observed), violations: [] };
@@ -183,7 +183,7 @@ function reportFalsePositives(observed: Observed): PropertyReport {
   };
 }
 
-function checkConvergence({ woundDown, notes, healedNs }: Observed): PropertyReport {
+function checkConvergence({ woundDown, notes, healedNs }: WorkloadRecord): PropertyReport {
   const last = new Map(notes.map(({ data }) => [(data as ViewRecord).member, (data as ViewRecord).view]));
   const differing = [...last].filter(([, view]) => view?.alive.length !== last.size);
   const descriptions = differing.map(([member, view]) =>
@@ -215,7 +215,7 @@ function checkConvergence({ woundDown, notes, healedNs }: Observed): PropertyRep
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** Summarizes detection times, suspicions and false positives. */
-function describeDetection(observed: Observed): StructuredMessage {
+function describeDetection(observed: WorkloadRecord): StructuredMessage {
   const { absences, falsePositives, suspicions } = computeDetectionStats(observed);
   const times = absences.flatMap(({ learned }) => [...learned.values()]);
   const counts = msg('swim/counts', '{suspicions} suspicions, {falsePositives} false positives', {

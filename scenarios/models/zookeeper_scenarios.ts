@@ -12,7 +12,7 @@
  */
 import type { Client } from '../../sim/run/clients.ts';
 import { impossible, type Model } from '../../sim/checkers/linearizability/model.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
@@ -152,7 +152,7 @@ function* changeAndRead(client: Client): Script {
   }
 }
 
-function checkMonotonicReads({ notes }: Observed): readonly PropertyReport[] {
+function checkMonotonicReads({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const back = notes.filter(({ topic }) => topic === 'back');
   return [
     {
@@ -216,7 +216,7 @@ function readers(isSynced: boolean) {
 }
 
 /** A read is stale if a later write was acknowledged before the read started. */
-function staleReads({ notes }: Observed): readonly PropertyReport[] {
+function staleReads({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const newest = new Map<string, Written>();
   const started = new Map<number, { readonly before: Written | undefined; readonly ns: number }>();
   const stale: StructuredMessage[] = [];
@@ -283,9 +283,9 @@ function allowedAnomaly(
  */
 function expectAnomaly(
   goal: string,
-  check: (observed: Observed) => readonly PropertyReport[],
+  check: (observed: WorkloadRecord) => readonly PropertyReport[],
 ): Pick<ModelScenario, 'check' | 'sometimes'> {
-  const isLost = (observed: Observed): boolean =>
+  const isLost = (observed: WorkloadRecord): boolean =>
     check(observed).some(({ notGuaranteed }) => notGuaranteed !== undefined);
   return { check, sometimes: [{ goal, when: (observed) => isLost(observed) }] };
 }
@@ -311,7 +311,7 @@ function* watchOrWrite(client: Client): Script {
   }
 }
 
-function missedChanges({ notes }: Observed): readonly PropertyReport[] {
+function missedChanges({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const events = notes.filter(({ topic }) => topic === 'notified');
   const missed = events.flatMap(({ client, ns, data }) => {
     const { last, version } = data as { readonly last: number; readonly version: number };
@@ -389,7 +389,7 @@ function* holdOnce(client: Client, connection: Connection, isNaive: boolean): Sc
   return (yield* connection.request({ op: 'delete', path: own })) !== null;
 }
 
-function locks({ notes, healedNs }: Observed): readonly PropertyReport[] {
+function locks({ notes, healedNs }: WorkloadRecord): readonly PropertyReport[] {
   const overlaps: PropertyReport['violations'][number][] = [];
   const holders = new Set<number>();
   let lastNs = 0;

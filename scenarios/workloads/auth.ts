@@ -16,7 +16,7 @@ import {
 } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -257,7 +257,7 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
   yield* etcd.signOut();
 }
 
-export function checkAuthAttempts({ notes }: Observed): readonly PropertyReport[] {
+export function checkAuthAttempts({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const about = (topic: string): readonly { readonly data: unknown; readonly ns: number }[] =>
     notes.filter((note) => note.topic === topic);
   const changes = about('change').map(({ data }) => data as PermissionChange);

@@ -4,7 +4,7 @@
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -140,7 +140,7 @@ export function* expireOneLease(client: WorkloadClient, name: string, ttlSeconds
   if (held !== null) yield* waitForEnd(client, held);
 }
 
-export function checkLeaseLifetimes({ notes }: Observed): readonly PropertyReport[] {
+export function checkLeaseLifetimes({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const outlived = notes.filter(({ topic }) => topic === 'outlived');
   return [
     {

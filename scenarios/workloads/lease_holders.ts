@@ -6,7 +6,7 @@ import type { LeaseKeeper } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -115,7 +115,7 @@ function* awaitExpiry(client: WorkloadClient, { key, lease, ttl }: HeldLease): S
   }
 }
 
-export function checkLeaseHolders({ notes }: Observed): readonly PropertyReport[] {
+export function checkLeaseHolders({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const about = (topic: string): PropertyReport['violations'] =>
     notes
       .filter((note) => note.topic === topic)

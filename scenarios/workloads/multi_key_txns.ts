@@ -6,7 +6,7 @@ import type { RequestOp } from '../../core/api/kv.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { KeyValue, LeaseId } from '../../core/store/mvcc/revision.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -184,7 +184,7 @@ class MultiKeyTxns extends Traffic {
 }
 
 /** Checks that no client of `multiKeyTxns` saw a partial write. Use it as a scenario's `check`. */
-export function checkMultiKeyTxns({ notes }: Observed): readonly PropertyReport[] {
+export function checkMultiKeyTxns({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const reads = notes.filter(({ topic }) => topic === 'groups-read').length * readsPerNote;
   const mixed = notes.filter(({ topic }) => topic === 'mixed-group');
   return [

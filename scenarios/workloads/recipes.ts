@@ -7,7 +7,7 @@ import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts'
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
@@ -33,7 +33,7 @@ export class Topic<Data> {
     client.note(this.name, data);
   }
 
-  of({ notes }: Observed): TopicRecord<Data>[] {
+  of({ notes }: WorkloadRecord): TopicRecord<Data>[] {
     return notes
       .filter(({ topic }) => topic === this.name)
       .map(({ client, ns, data }) => ({ client, ns, data: data as Data }));
@@ -103,7 +103,7 @@ function noting(client: WorkloadClient): EtcdClient {
   };
 }
 
-function checkWatchGaps(observed: Observed): PropertyReport {
+function checkWatchGaps(observed: WorkloadRecord): PropertyReport {
   const waits = watching.of(observed);
   return {
     id: 'recipe/no-watch-gap',

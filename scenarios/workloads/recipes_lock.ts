@@ -15,7 +15,7 @@ import {
   type Use,
 } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, Topic } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -99,7 +99,7 @@ function* useLock(
   yield* new Mutex(session, lockName).unlock(ownership, 3000);
 }
 
-function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[] {
+function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: number })[] {
   const given = new Map(releasing.of(observed).map(({ ns, data }) => [data.token, ns]));
   const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
   return held.of(observed).map(({ client, ns, data: { token, requestedNs, sureUntilNs } }) => {
@@ -117,7 +117,7 @@ function holdsOf(observed: Observed): (Hold & { readonly sureUntilNs: number })[
   });
 }
 
-function usesOf(observed: Observed): Use[] {
+function usesOf(observed: WorkloadRecord): Use[] {
   // Order the writes by revision, which is the order in which the store applied them.
   return used.of(observed).map(({ data }) => ({
     resource: 'the register',
@@ -127,13 +127,13 @@ function usesOf(observed: Observed): Use[] {
   }));
 }
 
-export function exclusionOf(observed: Observed): ExclusionReport & { readonly refused: number } {
+export function exclusionOf(observed: WorkloadRecord): ExclusionReport & { readonly refused: number } {
   const uses = usesOf(observed);
   const refused = uses.filter(({ accepted }) => !accepted).length;
   return { ...checkExclusion(holdsOf(observed), uses), refused };
 }
 
-export function checkLockRecipe(observed: Observed): PropertyReport[] {
+export function checkLockRecipe(observed: WorkloadRecord): PropertyReport[] {
   const holds = holdsOf(observed);
   const uses = used.of(observed);
   const { violations, overlaps, refused } = exclusionOf(observed);

@@ -7,7 +7,7 @@ import { bytes, text } from '../../core/client/keys.ts';
 import { PriorityQueue, Queue } from '../../core/client/recipes/queue.ts';
 import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/checkers/objects/queues.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, type TopicRecord, Topic } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -71,7 +71,7 @@ function* consumer(client: WorkloadClient, make: MakeQueue): Script {
 }
 
 /** Rebuilds the history: all enqueues, followed by all dequeues. */
-function queueOperations(observed: Observed): PriorityOperation[] {
+function queueOperations(observed: WorkloadRecord): PriorityOperation[] {
   const priorities = new Map(putting.of(observed).map(({ data }) => [data.value, data.priority]));
   const ends = new Map(put.of(observed).map((note) => [note.data.value, note]));
   const enqueues = putting.of(observed).flatMap(({ ns, data }): PriorityOperation[] => {
@@ -86,7 +86,7 @@ function queueOperations(observed: Observed): PriorityOperation[] {
  * An attempt that timed out may have claimed the item that a later attempt returns, so a dequeue starts at
  * the first of those attempts.
  */
-function dequeues(observed: Observed, priorities: ReadonlyMap<string, number>): PriorityOperation[] {
+function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, number>): PriorityOperation[] {
   const operations: PriorityOperation[] = [];
   const began = new Map<number, number>();
   const claims = new Set<number>();
@@ -118,7 +118,10 @@ function dequeues(observed: Observed, priorities: ReadonlyMap<string, number>): 
   return operations;
 }
 
-export function queueFacts(observed: Observed): { readonly redeliveries: number; readonly taken: number } {
+export function queueFacts(observed: WorkloadRecord): {
+  readonly redeliveries: number;
+  readonly taken: number;
+} {
   const all = took.of(observed);
   const claims = new Set(all.map(({ data }) => data.revision));
   return { redeliveries: all.length - claims.size, taken: claims.size };
@@ -126,7 +129,7 @@ export function queueFacts(observed: Observed): { readonly redeliveries: number;
 
 const onceGuarantee = 'every enqueued item is dequeued exactly once (etcd: recipe.Queue, with claims)';
 
-function checkDelivery(observed: Observed, isFifo: boolean): PropertyReport {
+function checkDelivery(observed: WorkloadRecord, isFifo: boolean): PropertyReport {
   const operations = queueOperations(observed);
   const { redeliveries, taken } = queueFacts(observed);
   // With a single client there is no consumer.
@@ -152,11 +155,11 @@ function checkDelivery(observed: Observed, isFifo: boolean): PropertyReport {
   );
 }
 
-export function checkQueueRecipe(observed: Observed): PropertyReport[] {
+export function checkQueueRecipe(observed: WorkloadRecord): PropertyReport[] {
   return [checkDelivery(observed, true)];
 }
 
-export function checkPriorityQueueRecipe(observed: Observed): PropertyReport[] {
+export function checkPriorityQueueRecipe(observed: WorkloadRecord): PropertyReport[] {
   const operations = queueOperations(observed);
   return [
     checkDelivery(observed, false),

@@ -4,7 +4,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -96,7 +96,7 @@ class TimingClient implements WorkloadClient {
  * Checks that no client of `withResponseTiming` recorded a slow response. Use it only in scenarios without
  * faults.
  */
-export function checkPromptResponses(observed: Observed): PropertyReport[] {
+export function checkPromptResponses(observed: WorkloadRecord): PropertyReport[] {
   const late = observed.notes.filter((note) => note.topic === topic);
   return [
     {

@@ -1,6 +1,6 @@
 /** The error that writers get when the database exceeds its quota (etcd's NOSPACE alarm). */
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -26,7 +26,7 @@ const refusalsUnalarmedMax = 100;
  * Checks that rejected writes raise an alarm. Clients must log `full` for each rejected write and `alarm`
  * when they see an alarm.
  */
-export function checkSpaceAlarm({ notes }: Observed): readonly PropertyReport[] {
+export function checkSpaceAlarm({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const refusals = notes.filter(({ topic }) => topic === 'full');
   const late = notes.some(({ topic }) => topic === 'alarm') ? undefined : refusals[refusalsUnalarmedMax];
   const summary = msg(

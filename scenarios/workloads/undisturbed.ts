@@ -5,7 +5,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { type RegistersOptions, registers } from './registers.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
@@ -75,7 +75,7 @@ function describeDisturbance(client: number, { error, ...call }: Disturbance): S
 }
 
 /** Reports each failed or slow request of an `undisturbed` client. Use it as a scenario's `check`. */
-export function checkUndisturbed({ notes }: Observed): readonly PropertyReport[] {
+export function checkUndisturbed({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const found = notes.filter(({ topic }) => topic === 'disturbed');
   return [
     {

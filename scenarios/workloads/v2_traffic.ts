@@ -5,7 +5,7 @@
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -123,7 +123,7 @@ interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 're
  * Checks that the v2 history is linearizable. An operation without a response may take effect at any time
  * after its call.
  */
-export function checkV2Traffic({ notes }: Observed): readonly PropertyReport[] {
+export function checkV2Traffic({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const history = historyOf(notes);
   let { length } = history;
   for (let halvings = 0; halvings <= halvingsMax; halvings++, length >>= 1) {
@@ -148,7 +148,7 @@ export function checkV2Traffic({ notes }: Observed): readonly PropertyReport[] {
 }
 
 /** Returns the v2 operations in call order. */
-export function historyOf(notes: Observed['notes']): readonly V2Operation[] {
+export function historyOf(notes: WorkloadRecord['notes']): readonly V2Operation[] {
   const returned = new Map<number, Returned>();
   for (const { topic, data } of notes)
     if (topic === 'v2-response') returned.set((data as Returned).id, data as Returned);

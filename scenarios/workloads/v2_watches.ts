@@ -8,7 +8,7 @@ import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { type OpenV2Watch, type V2WatchRequested, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -133,7 +133,7 @@ const usualStepsMax = 30_000;
  * exceeds `stepsMax`, it is retried on the first half of the history.
  */
 export function checkV2Watchers(
-  { notes }: Pick<Observed, 'notes'>,
+  { notes }: Pick<WorkloadRecord, 'notes'>,
   stepsMax = usualStepsMax,
 ): readonly PropertyReport[] {
   const operations = historyOf(notes);
@@ -207,7 +207,7 @@ function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Wa
  * not settled.
  */
 function settledIndex(
-  notes: Observed['notes'],
+  notes: WorkloadRecord['notes'],
   operations: readonly V2Operation[],
   watches: readonly V2Watch[],
 ): number {
@@ -241,7 +241,7 @@ interface Skip {
 }
 
 /** Returns the v2 watches in call order. */
-export function watchesOf(notes: Observed['notes']): readonly V2Watch[] {
+export function watchesOf(notes: WorkloadRecord['notes']): readonly V2Watch[] {
   const kept = new Map<number, WatchRecord>();
   for (const { topic, client, ns, data } of notes) {
     if (topic === v2WatchTopics.requested) {

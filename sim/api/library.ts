@@ -52,7 +52,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
 }
 
 /** A name from `detcd list`, the path of a scenario's file, or the scenario itself. */
-export type Runnable<Of extends Machines = Machines, Primary extends string = string> =
+export type ScenarioInput<Of extends Machines = Machines, Primary extends string = string> =
   string | Scenario<Of, Primary>;
 
 /** Options of `run`. */
@@ -66,7 +66,7 @@ export interface ShrinkOptions {
   /** The limit on wall time (default 60,000). */
   readonly timeMs?: number;
   /** The scenario of a trace that is not from the catalogue. */
-  readonly scenario?: Runnable;
+  readonly scenario?: ScenarioInput;
 }
 
 const runOptionsSchema = overridesSchema.extend({ seed: wholeNumber(0).optional() });
@@ -121,7 +121,7 @@ export interface ShrunkRun extends Run {
  * if (!result.passed) result.save('runs/api-7');
  */
 export function run<Of extends Machines = DefaultMachines, Primary extends string = string>(
-  scenario: Runnable<Of, Primary>,
+  scenario: ScenarioInput<Of, Primary>,
   options: RunOptions = {},
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
@@ -140,7 +140,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
  * const { differences } = replay('runs/lock-7/trace.detcd', './lock.ts');
  * console.log(differences.join('\n'));
  */
-export function replay(recorded: Run | string, scenario?: Runnable): ReplayedRun {
+export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
   const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
   const replayed = runScenario(request);
   const differences = replayed.info.digest === file.info.digest ? [] : differenceLines(file, replayed);
@@ -221,7 +221,7 @@ function resultOf<More extends object>(
   return result;
 }
 
-function recordingOf(recorded: Run | string, scenario: Runnable | undefined, caller: string): Recording {
+function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined, caller: string): Recording {
   if (typeof recorded !== 'string') {
     const known = recordings.get(recorded);
     if (known === undefined) throw new UsageError('expected a result of run(), or the path of a trace.');

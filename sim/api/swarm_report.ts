@@ -163,7 +163,8 @@ const groupsShown = 20;
 const linesShown = 3;
 
 /**
- * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run failed, the command that reproduces it.
+ * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run
+ * failed, the command that reproduces it.
  */
 export function formatSwarmReport(collected: CampaignResults, style: Style): string {
   const { counted, sources } = collected;

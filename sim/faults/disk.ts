@@ -37,7 +37,7 @@ import {
   type MachineRef,
   nanoseconds,
   per10k,
-  type Reference,
+  type MachineField,
 } from './fields.ts';
 
 /**
@@ -473,7 +473,7 @@ function powerOff(nemesis: VerbHost, member: MachineRef): void {
   }
 }
 
-const pair: Reference<readonly [number, number], MachineList> = {
+const pair: MachineField<readonly [number, number], MachineList> = {
   schema: z.tuple([z.int(), z.int()]),
   target: 'machine',
   replace(value, mapper) {

@@ -48,7 +48,7 @@ export interface FaultRules<Action, Verbs, Context> {
    * that damage.
    * @internal
    */
-  harms?(world: Context, action: Action): Harm | null;
+  harms?(world: Context, action: Action): ReplicaDamage | null;
   /**
    * Injects the fault. `cause` is the trace event that records it.
    * @internal
@@ -209,7 +209,7 @@ interface MachineClock {
 }
 
 /** Damage to the copies of these members. */
-export interface Harm {
+export interface ReplicaDamage {
   /** The kinds of damage that the fault may cause. */
   readonly kinds: readonly DamageKind[];
   /** The numbers of the affected machines. */
@@ -227,7 +227,7 @@ export interface DiskPolicy {
   /** Whether the service detects corruption of this file or folder. */
   hasChecksums?(path: string): boolean;
   /** Returns false to veto the damage. If it returns true, the fault is injected. */
-  damage?(harm: Harm): boolean;
+  damage?(harm: ReplicaDamage): boolean;
   /** Whether the machine has lost its data, so that starting it counts as damage. */
   isWiped?(member: number): boolean;
   /** Whether the two machines have each other's disks, so that swapping them is a repair. */

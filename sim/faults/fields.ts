@@ -31,7 +31,7 @@ export interface ReferenceMapper {
 }
 
 /** A field that names machines. A script passes an `Input`, and the fault schedule has a `Value`. */
-export interface Reference<Value, Input = Value> {
+export interface MachineField<Value, Input = Value> {
   /** The schema of the recorded value. */
   readonly schema: z.ZodType<Value>;
   /** @internal */
@@ -41,7 +41,7 @@ export interface Reference<Value, Input = Value> {
 }
 
 /** A fault's fields by name. */
-export type Fields = Readonly<Record<string, z.ZodType | Reference<unknown>>>;
+export type Fields = Readonly<Record<string, z.ZodType | MachineField<unknown>>>;
 
 type ValueOf<Of> = Of extends { readonly schema: infer Schema } ? z.output<Schema> : z.output<Of>;
 type Flat<Type> = { [Name in keyof Type]: Type[Name] };
@@ -56,17 +56,17 @@ export type ValuesOf<Of extends Fields> = WithOptionals<{ [Name in keyof Of]: Va
 
 /** The values of these fields, as a script may write them. */
 export type InputsOf<Of extends Fields> = WithOptionals<{
-  [Name in keyof Of]: Of[Name] extends Reference<unknown, infer Input> ? Input : ValueOf<Of[Name]>;
+  [Name in keyof Of]: Of[Name] extends MachineField<unknown, infer Input> ? Input : ValueOf<Of[Name]>;
 }>;
 
 /** A fault with its parameters, without its time. */
 export type ActionOf<Kind extends string, Of extends Fields> = Flat<{ readonly kind: Kind } & ValuesOf<Of>>;
 
-function oneReference(target: ReferenceTarget): Reference<number, MachineRef> {
+function oneReference(target: ReferenceTarget): MachineField<number, MachineRef> {
   return { schema: z.int(), target, replace: (value, mapper) => mapper.one(value) };
 }
 
-function referenceList(target: ReferenceTarget): Reference<readonly number[], MachineList> {
+function referenceList(target: ReferenceTarget): MachineField<readonly number[], MachineList> {
   return { schema: z.array(z.int()), target, replace: (value, mapper) => mapper.many(value) };
 }
 
@@ -106,9 +106,9 @@ export function checkArguments<Name extends string>(
 /** The type of `field`. */
 export interface FieldTypes {
   /** One machine of the service that has the fault. */
-  readonly machine: Reference<number, MachineRef>;
+  readonly machine: MachineField<number, MachineRef>;
   /** Several machines of the service that has the fault. */
-  readonly machines: Reference<readonly number[], MachineList>;
+  readonly machines: MachineField<readonly number[], MachineList>;
   /** A whole number in a range, both ends included. */
   readonly integer: (min: number, max?: number) => z.ZodNumber;
   /** True or false. */

@@ -21,7 +21,7 @@ import {
   type Script,
   ScriptRunner,
   sleep,
-  type Wait,
+  type ScriptWait,
   wakeDelayNs,
 } from '../world/script.ts';
 import { copyData, ProgramError, transmit } from './datagrams.ts';
@@ -287,7 +287,7 @@ export class ScriptClients implements ClientPool<Client> {
     const runner = new ScriptRunner(script);
     state.busyUntilNs = 0;
     host.onEnd(() => (state.process += this.states.length));
-    const proceed = (wait: Wait | null): void => {
+    const proceed = (wait: ScriptWait | null): void => {
       state.isFinished = wait === null;
       if (wait === null) return;
       this.requested ||= !isSleep(wait);

@@ -1,6 +1,6 @@
 /** Runs a part of a client's workload, which is how the shrinker removes operations. */
 import type { KeptOperations } from '../trace/run_info.ts';
-import type { Script, Wait } from '../world/script.ts';
+import type { Script, ScriptWait } from '../world/script.ts';
 
 /**
  * The key that every run writes at its end to check availability. Later operations are not part of the
@@ -47,6 +47,6 @@ export function* limitOperations(
   }
 }
 
-function isOperation({ kind }: Wait): boolean {
+function isOperation({ kind }: ScriptWait): boolean {
   return kind === 'call' || kind === 'request' || kind === 'operation';
 }

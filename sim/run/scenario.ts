@@ -138,7 +138,7 @@ export interface Goal<Of extends Machines = Machines> {
 }
 
 /** What the workload did. */
-export interface Observed {
+export interface WorkloadRecord {
   /** In the order in which they were recorded. */
   readonly notes: readonly ClientNote[];
   /** The number of workload clients. */
@@ -152,7 +152,7 @@ export interface Observed {
 }
 
 /** What properties and checks can read. Reading never changes the run. */
-export interface RunState<Of extends Machines = Machines> extends Observed {
+export interface RunState<Of extends Machines = Machines> extends WorkloadRecord {
   /** True virtual time. */
   readonly nowMs: number;
   /** The state that each service exposes, by its name in `machines`. */

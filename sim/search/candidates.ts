@@ -204,8 +204,8 @@ export class Search {
   /**
    * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So
    * if the original passes without its faults, a candidate must too. If it fails without them, but with
-   * another string, then the key may cover two bugs, and only the string distinguishes them. The same goes for
-   * a thrown or rejected value that is not an Error, because it has no stack.
+   * another string, then the key may cover two bugs, and only the string distinguishes them. The same goes
+   * for a thrown or rejected value that is not an Error, because it has no stack.
    */
   private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
     const { id, messageId, location, fields } = this.violation;

@@ -35,7 +35,9 @@ export interface RunInfo {
    * The names of non-raft message types, numbered from `customMessageTypes.first`. Absent if there are none.
    */
   readonly messageTypes?: readonly string[];
-  /** One warning for each call whose result the seed does not control. Such a call may cause nondeterminism. */
+  /**
+   * One warning for each call whose result the seed does not control. Such a call may cause nondeterminism.
+   */
   readonly unseededWarnings?: readonly string[];
   /** The ids of client operations that `ClientLoad` does not count, such as lease renewals and sign-ins. */
   readonly unscriptedOperations?: readonly number[];

@@ -5,7 +5,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 
 /** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
-export type Wait = Sleep | Until | HostWait;
+export type ScriptWait = Sleep | Until | HostWait;
 
 interface Sleep {
   readonly kind: 'sleep';
@@ -25,11 +25,11 @@ export interface HostWait {
   readonly [detail: string]: unknown;
 }
 
-export function isSleep(wait: Wait): wait is Sleep {
+export function isSleep(wait: ScriptWait): wait is Sleep {
   return wait.kind === 'sleep';
 }
 
-export function isUntil(wait: Wait): wait is Until {
+export function isUntil(wait: ScriptWait): wait is Until {
   return wait.kind === 'until';
 }
 
@@ -37,7 +37,7 @@ export function isUntil(wait: Wait): wait is Until {
  * A generator that runs in virtual time, such as a workload or a nemesis. Call one from another with
  * `yield*`.
  */
-export type Script<Result = void> = Generator<Wait, Result, unknown>;
+export type Script<Result = void> = Generator<ScriptWait, Result, unknown>;
 
 /** How often a script's condition is polled, in simulated time. */
 export const conditionPollMs = 5;
@@ -68,7 +68,7 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
 /** Drives one script: returns each wait to the host, and resumes the script until it ends. */
 export class ScriptRunner {
   private readonly script: Script<unknown>;
-  private waiting: Wait | null = null;
+  private waiting: ScriptWait | null = null;
   private untilDeadlineNs = 0;
   private resumedNs = -1;
   private resumesWithoutDelay = 0;
@@ -82,7 +82,7 @@ export class ScriptRunner {
    * Resumes the script with the result of its last wait. Returns the next wait, or null if the script has
    * ended.
    */
-  resume(nowNs: number, result: unknown): Wait | null {
+  resume(nowNs: number, result: unknown): ScriptWait | null {
     if (nowNs !== this.resumedNs) this.resumesWithoutDelay = 0;
     this.resumedNs = nowNs;
     const step =
@@ -103,7 +103,7 @@ export class ScriptRunner {
    * Handles a timer wake-up. Returns the same wait if its condition does not hold yet, and otherwise the next
    * wait.
    */
-  wake(nowNs: number): Wait | null {
+  wake(nowNs: number): ScriptWait | null {
     const waiting = this.waiting;
     if (waiting === null || !isUntil(waiting)) return this.resume(nowNs, undefined);
     const holds = waiting.condition();
@@ -122,7 +122,7 @@ function livelockError(): ScriptError {
  * Returns the delay in ns after which the host should call `wake`. A client's call is resumed by its response
  * instead.
  */
-export function wakeDelayNs(wait: Wait): number {
+export function wakeDelayNs(wait: ScriptWait): number {
   return isSleep(wait) ? wait.ns : conditionPollMs * nsPerMs;
 }
 

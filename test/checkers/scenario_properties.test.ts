@@ -13,7 +13,7 @@ import { evaluate } from '../../sim/run/findings.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 import { checkFinalState, checkModel } from '../../sim/run/properties.ts';
 import { openRun } from '../../sim/run/run.ts';
-import type { CompleteScenario, Observed } from '../../sim/run/scenario.ts';
+import type { CompleteScenario, WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
 import { verbatim } from '../../sim/base/message.ts';
 
@@ -22,7 +22,7 @@ type Note = Omit<ClientNote, 'ns'>;
 const note = (topic: string, data: unknown = null, client = 1): Note => ({ topic, data, client });
 
 /** The notes are 1 ms apart, from 1 ms on. */
-function noted(...notes: readonly (Note | readonly Note[])[]): Partial<Observed> {
+function noted(...notes: readonly (Note | readonly Note[])[]): Partial<WorkloadRecord> {
   return { notes: notes.flat().map((each, at) => ({ ...each, ns: (at + 1) * nsPerMs })) };
 }
 
@@ -83,7 +83,7 @@ const v2Event = (index: number) => ({
 });
 
 /** The keys /k/1 and /k/2 are set at indexes 1 and 2. One watch receives `events`. */
-function v2Watched(request: object, ...events: readonly object[]): Partial<Observed> {
+function v2Watched(request: object, ...events: readonly object[]): Partial<WorkloadRecord> {
   const defaults = {
     id: 1,
     key: '/k',
@@ -103,7 +103,7 @@ function v2Watched(request: object, ...events: readonly object[]): Partial<Obser
 }
 
 /** For each property id, what a workload observes when it is violated. */
-const violating: Readonly<Record<string, Partial<Observed>>> = {
+const violating: Readonly<Record<string, Partial<WorkloadRecord>>> = {
   'auth/permissions-enforced': noted(
     note('attempt', { user: 'ann', key: 'a', access: 'write', succeeded: true, callNs: 0, returnNs: 1 }),
   ),
@@ -199,7 +199,7 @@ describe('checks of workloads', () => {
   const cases = allScenarios.flatMap((scenario) => {
     if (scenario.check === undefined) return [];
     const { world, state } = openRun({ scenario, seed: '1' });
-    const check = (observed: Partial<Observed>) =>
+    const check = (observed: Partial<WorkloadRecord>) =>
       checkFinalState(
         world,
         scenario,

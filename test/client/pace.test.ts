@@ -8,7 +8,7 @@ import { turnedAwayTopic } from '../../scenarios/workloads/traffic.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
@@ -147,7 +147,7 @@ describe('a workload’s keys', () => {
 
 describe('multi-key txns', () => {
   it('the checker reports a partially written group', () => {
-    const observed: Observed = {
+    const observed: WorkloadRecord = {
       notes: [
         { client: 1, ns: 5, topic: 'groups-read', data: { count: 25 } },
         { client: 2, ns: 7, topic: 'mixed-group', data: { group: 3, values: ['c1.1', '', 'c1.1'] } },

@@ -13,7 +13,7 @@ import type { Caller, ClientObserver, ClientPorts, WaitId } from '../../core/cli
 import { Client, type ClientOptions } from '../../core/client/client.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { noLease } from '../../core/store/mvcc/revision.ts';
-import type { Event } from '../../core/store/watch/messages.ts';
+import type { WatchEvent } from '../../core/store/watch/messages.ts';
 
 export interface Sent {
   readonly to: number;
@@ -221,7 +221,7 @@ export function done(kind: RequestKind, body: object = {}): ClientResponse {
   return { kind, [kind]: full } as unknown as ClientResponse;
 }
 
-export function put(key: string, revision: number, value = `v${revision}`): Event {
+export function put(key: string, revision: number, value = `v${revision}`): WatchEvent {
   return {
     type: 'PUT',
     kv: {

@@ -4,7 +4,7 @@ import { v2Keys } from '../../scenarios/etcd/v2_keys.ts';
 import { checkV2Traffic } from '../../scenarios/workloads/v2_traffic.ts';
 import type { V2Operation } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import type { Observed } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 
 /** The clients' records from a short run. */
@@ -17,7 +17,7 @@ function notesOf(seed: string): readonly ClientNote[] {
 const notes = notesOf('3');
 
 function runCheck(seen: readonly ClientNote[]) {
-  const [check] = checkV2Traffic({ notes: seen } as Observed);
+  const [check] = checkV2Traffic({ notes: seen } as WorkloadRecord);
   return { messages: check?.violations.map(({ message }) => message), detail: check?.detail?.message };
 }
 

@@ -10,7 +10,7 @@ import type { Compare, RangeResponse, RequestOp } from '../../api/kv.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
-import type { Event } from '../../store/watch/messages.ts';
+import type { WatchEvent } from '../../store/watch/messages.ts';
 import type { EtcdClient, Outcome, Task, WatchHandle } from '../api.ts';
 import { prefixRange } from '../keys.ts';
 import {
@@ -74,7 +74,7 @@ export class Follower {
   private readonly client: EtcdClient;
   private readonly prefix: ByteString;
   private watch: WatchHandle | null = null;
-  private readonly pending: Event[] = [];
+  private readonly pending: WatchEvent[] = [];
 
   constructor(client: EtcdClient, prefix: ByteString, from: FollowedState | null = null) {
     this.client = client;
@@ -118,7 +118,7 @@ export class Follower {
 
   /** One revision at a time, so that no state shows half of a txn. */
   private takeRevision(): FollowerUpdate {
-    const revision = (this.pending[0] as Event).kv.mod_revision;
+    const revision = (this.pending[0] as WatchEvent).kv.mod_revision;
     const count = this.pending.findIndex(({ kv }) => kv.mod_revision !== revision);
     const events = this.pending.splice(0, count < 0 ? this.pending.length : count);
     const changes = events.map(({ type, kv }) => this.change(kv.key, type === 'PUT' ? kv : null));

@@ -29,7 +29,7 @@ export interface WatchCreateRequest {
 export type EventType = 'PUT' | 'DELETE';
 
 /** mvccpb.Event: one change of one key. Immutable, and shared by all watchers that get it. */
-export interface Event {
+export interface WatchEvent {
   /** Whether the key was written or deleted. */
   readonly type: EventType;
   /** For a delete, holds only the key and the delete's revision as `mod_revision`. */
@@ -56,7 +56,7 @@ export interface WatchResponse {
   readonly cancel_reason: ByteString;
   /** True if this response continues in the next one. */
   readonly fragment: boolean;
-  readonly events: readonly Event[];
+  readonly events: readonly WatchEvent[];
 }
 
 /** The watch id in responses that are not for a specific watcher (clientv3.InvalidWatchID). */

@@ -30,7 +30,7 @@ import {
   type KeyValue,
   type RevisionRecord,
 } from '../mvcc/revision.ts';
-import { type Event, noWatchId, type WatchCreateRequest, type WatchResponse } from './messages.ts';
+import { type WatchEvent, noWatchId, type WatchCreateRequest, type WatchResponse } from './messages.ts';
 
 export class WatchStream implements WatcherOutput {
   private readonly host: WatchHost;
@@ -161,7 +161,7 @@ export class WatchStream implements WatcherOutput {
 
   // --- callbacks from the store
 
-  offerEvents(watcher: Watcher, events: readonly Event[], revision: number): boolean {
+  offerEvents(watcher: Watcher, events: readonly WatchEvent[], revision: number): boolean {
     const wanted = filterEvents(watcher, events);
     if (wanted.length === 0) return true;
     if (this.host.bugs.has('watch-splits-revision')) {
@@ -270,7 +270,7 @@ export class WatchStream implements WatcherOutput {
 }
 
 /** Watchers that share an event also share its previous value, so the backend decodes it only once. */
-const eventsWithPrevious = new WeakMap<Event, Event>();
+const eventsWithPrevious = new WeakMap<WatchEvent, WatchEvent>();
 
 /** A queued response. If it has a watcher, `prev_kv` and fragmentation are applied when it is dequeued. */
 interface QueuedResponse {
@@ -281,7 +281,7 @@ interface QueuedResponse {
 }
 
 /** Builds a response with every field set, so that all responses share one object shape. */
-function makeResponse(watch_id: number, revision: number, events: readonly Event[] = []): WatchResponse {
+function makeResponse(watch_id: number, revision: number, events: readonly WatchEvent[] = []): WatchResponse {
   return {
     revision,
     watch_id,
@@ -316,7 +316,7 @@ type WatcherState = 'synced' | 'unsynced' | 'victim' | 'gone';
 /** The destination of a watcher's responses. */
 interface WatcherOutput {
   /** Returns false and queues nothing if the channel is full. */
-  offerEvents(watcher: Watcher, events: readonly Event[], revision: number): boolean;
+  offerEvents(watcher: Watcher, events: readonly WatchEvent[], revision: number): boolean;
   offerCompacted(watcher: Watcher, compactRevision: number): boolean;
 }
 
@@ -348,13 +348,13 @@ function newWatcher(options: WatcherOptions, output: WatcherOutput): Watcher {
 }
 
 /** The events that pass the watcher's filters. */
-function filterEvents(watcher: Watcher, events: readonly Event[]): readonly Event[] {
+function filterEvents(watcher: Watcher, events: readonly WatchEvent[]): readonly WatchEvent[] {
   if (!watcher.noPut && !watcher.noDelete) return events;
   return events.filter((event) => !(event.type === 'PUT' ? watcher.noPut : watcher.noDelete));
 }
 
 /** Whether the event created the key, so that it has no previous pair. */
-function isCreation(event: Event): boolean {
+function isCreation(event: WatchEvent): boolean {
   return event.type === 'PUT' && event.kv.create_revision === event.kv.mod_revision;
 }
 
@@ -364,8 +364,8 @@ function isCreation(event: Event): boolean {
  * Splits a response larger than `bytesMax` at event boundaries. All parts but the last have `fragment` set.
  */
 function fragmentsOf(response: WatchResponse, bytesMax: number): WatchResponse[] {
-  const parts: Event[][] = [];
-  let part: Event[] = [];
+  const parts: WatchEvent[][] = [];
+  let part: WatchEvent[] = [];
   let bytes = headBytes;
   for (const event of response.events) {
     const size = eventBytes(event);
@@ -394,7 +394,7 @@ function fieldBytes(kv: KeyValue): number {
 }
 
 /** Size of the event in an encoded response. */
-function eventBytes(event: Event): number {
+function eventBytes(event: WatchEvent): number {
   const type = event.type === 'PUT' ? 0 : 2;
   const body = type + fieldBytes(event.kv) + (event.prev_kv === undefined ? 0 : fieldBytes(event.prev_kv));
   return 1 + varintSize(body) + body;

@@ -23,7 +23,7 @@ import type { ByteString } from '../../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
 import type { Random } from '../../ports.ts';
 import type { RevisionRecord } from '../mvcc/revision.ts';
-import type { Event } from './messages.ts';
+import type { WatchEvent } from './messages.ts';
 import {
   type Watcher,
   type WatchHost,
@@ -280,13 +280,13 @@ export class WatchableStore implements WatchHost {
 
 /** Events for one watcher, in order. A batch never splits a revision. */
 interface EventBatch {
-  readonly events: readonly Event[];
+  readonly events: readonly WatchEvent[];
   /** If the batch filled up, the revision to continue from; otherwise 0. */
   readonly moreRevision: number;
 }
 
 interface GrowingBatch extends EventBatch {
-  readonly events: Event[];
+  readonly events: WatchEvent[];
   moreRevision: number;
   revisions: number;
 }
@@ -309,7 +309,7 @@ function visitBatches(
     for (const watcher of watchers) visitor(watcher, batch);
     return;
   }
-  const eventsOf = new Map<Watcher, Event[]>();
+  const eventsOf = new Map<Watcher, WatchEvent[]>();
   for (const change of changes) {
     const event = eventOf(change);
     group.visit(change.kv.key, (watcher) => {
@@ -337,7 +337,7 @@ class BatchCollector {
   /** Returns false once every watcher's batch is full. */
   add(record: RevisionRecord): boolean {
     const { main } = record.revision;
-    let event: Event | null = null;
+    let event: WatchEvent | null = null;
     this.group.visit(record.kv.key, (watcher) => {
       if (main < watcher.minRevision) return;
       const batch = (this.batches.get(watcher) ?? this.start(watcher)) as GrowingBatch;
@@ -364,7 +364,7 @@ class BatchCollector {
   }
 }
 
-function eventOf(record: RevisionRecord): Event {
+function eventOf(record: RevisionRecord): WatchEvent {
   if (!record.tombstone) return { type: 'PUT', kv: record.kv };
   // A tombstone stores only the key. Watchers also get the delete's revision.
   return { type: 'DELETE', kv: { ...record.kv, mod_revision: record.revision.main } };

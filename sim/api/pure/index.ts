@@ -14,14 +14,21 @@ export { anyOf, impossible, type Model, type AnyOf } from '../../checkers/linear
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../../faults/default_nemesis.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../../faults/define.ts';
 export type { BitRotOptions } from '../../faults/disk.ts';
-export type { AnyFaultType, DiskPolicy, NameOf, DrawOptions, Harm, DiskView } from '../../faults/fault.ts';
+export type {
+  AnyFaultType,
+  DiskPolicy,
+  NameOf,
+  DrawOptions,
+  ReplicaDamage,
+  DiskView,
+} from '../../faults/fault.ts';
 export {
   field,
   type Fields,
   type MachineList,
   type MachineRef,
   type ValuesOf,
-  type Reference,
+  type MachineField,
   type FieldTypes,
   type InputsOf,
 } from '../../faults/fields.ts';
@@ -52,7 +59,7 @@ export type {
   Liveness,
   Machines,
   NemesisOf,
-  Observed,
+  WorkloadRecord,
   RunState,
   Scenario,
 } from '../../run/scenario.ts';
@@ -115,7 +122,7 @@ export {
 export type { Dns } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
 export type { RandomStream } from '../../world/random.ts';
-export { type CallRules, type Script, script, sleep, until, type Wait } from '../../world/script.ts';
+export { type CallRules, type Script, script, sleep, until, type ScriptWait } from '../../world/script.ts';
 export type {
   TcpAddress,
   TcpHandler,

@@ -63,7 +63,9 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
     mount: (path: string, folder: string): void => mounts.add(path, folder),
-    /** Warns of a call whose result the seed does not control. `call` names the function and its call site. */
+    /**
+     * Warns of a call whose result the seed does not control. `call` names the function and its call site.
+     */
     unseededCall(call: string): void {
       const warning = `${call} may use OpenSSL's random number generator, which the seed does not control`;
       log(warning, { level: 'warning' });

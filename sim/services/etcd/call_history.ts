@@ -12,7 +12,7 @@ import {
   isRequestOp,
   type SuccessResponse,
 } from '../../../core/api/rpcs.ts';
-import type { Event, WatchResponse } from '../../../core/api/watch.ts';
+import type { WatchEvent, WatchResponse } from '../../../core/api/watch.ts';
 import { assert, fail } from '../../../core/base/assert.ts';
 import {
   type ByteString,
@@ -582,7 +582,7 @@ function watchJson(response: WatchResponse): object {
   return compactRevision === 0 ? { kind } : { kind, compactRevision };
 }
 
-function toWatchedChange({ type, kv: { key, value, mod_revision: revision } }: Event): WatchedChange {
+function toWatchedChange({ type, kv: { key, value, mod_revision: revision } }: WatchEvent): WatchedChange {
   return type === 'PUT'
     ? { type: 'put', key: toText(key), value: toText(value), revision }
     : { type: 'delete', key: toText(key), revision };

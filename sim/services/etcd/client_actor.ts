@@ -11,7 +11,7 @@ import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import { type NodeId, nodeId, type RequestId } from '../../../core/base/ids.ts';
 import {
   type CallOptions,
-  type Effect,
+  type ClientEffect,
   type EtcdClient,
   etcdClient,
   type KeeperId,
@@ -34,7 +34,7 @@ import {
   type Script,
   ScriptRunner,
   sleep,
-  type Wait,
+  type ScriptWait,
   wakeDelayNs,
 } from '../../world/script.ts';
 import {
@@ -115,7 +115,7 @@ export class ClientActor implements ClientPorts {
   /** The client library's id for what the script is waiting on, or 0. */
   private waiting: WaitId = 0;
   /** The script's last request to the client library, and its time. */
-  private lastWait: Wait | null = null;
+  private lastWait: ScriptWait | null = null;
   private requestedNs = 0;
   /** The interval at which the client reads one frame from its watch streams. 0 means immediately. */
   takeEveryMs = 0;
@@ -224,7 +224,7 @@ export class ClientActor implements ClientPorts {
   }
 
   /** Runs the script until it has to wait. */
-  private runScript(first: Wait | null): void {
+  private runScript(first: ScriptWait | null): void {
     let wait = first;
     for (let steps = 0; wait !== null; steps++) {
       assert(
@@ -243,7 +243,7 @@ export class ClientActor implements ClientPorts {
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
       const begun = this.process.client.begin(
-        wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as Effect),
+        wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as ClientEffect),
       );
       if (!begun.done) {
         this.waiting = begun.wait;
@@ -255,7 +255,7 @@ export class ClientActor implements ClientPorts {
   }
 
   private deliverResult(result: unknown): unknown {
-    const lastWait = this.lastWait as Effect;
+    const lastWait = this.lastWait as ClientEffect;
     if (lastWait.kind === 'watchNext')
       this.process.recorder.onWatchRead(lastWait.watch, result as WatchUpdate | null);
     return result;
@@ -268,7 +268,7 @@ export class ClientActor implements ClientPorts {
     return this.nowNs() > this.requestedNs + Math.max(0, timeoutNs);
   }
 
-  private textRequest(request: ClientRequest): Effect {
+  private textRequest(request: ClientRequest): ClientEffect {
     this.process.recorder.isText = true;
     return { kind: 'request', request, options: this.textOptions };
   }

@@ -7,7 +7,7 @@ import { fromText } from '../../../core/base/bytes.ts';
 import { requestId } from '../../../core/base/ids.ts';
 import { isFailpointSite } from '../../../core/server/config.ts';
 import { UsageError } from '../../base/input.ts';
-import type { DiskPolicy, Harm } from '../../faults/fault.ts';
+import type { DiskPolicy, ReplicaDamage } from '../../faults/fault.ts';
 import { Kind } from '../../trace/kinds.ts';
 import type { DamagedMember, DiskDamage } from '../../trace/run_info.ts';
 import { Atlas, type AtlasMode, type DamageKind, isFaultless, isUnder } from '../../world/disk/faults.ts';
@@ -210,7 +210,7 @@ class LogCopies implements DiskPolicy {
    * Updates the atlas with the members that have recovered, then records the damage if it is allowed. The
    * caller must inject the fault if this returns true.
    */
-  damage({ kinds, members }: Harm): boolean {
+  damage({ kinds, members }: ReplicaDamage): boolean {
     this.noticeRepairs();
     if (!this.atlas.damage(kinds, members)) return false;
     for (const member of members) {

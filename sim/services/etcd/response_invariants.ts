@@ -294,8 +294,8 @@ function promotesLaggard({ member, state, config }: ResponseContext, request: Cl
 }
 
 /**
- * The request that represents a watch, which is rejected for the same reasons as any request that learners do not
- * serve.
+ * The request that represents a watch, which is rejected for the same reasons as any request that learners do
+ * not serve.
  */
 export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;
 

@@ -1,5 +1,6 @@
 /**
- * The disk fault model: what can go wrong, when, and what it does to a member's copy of the log (see `Harm`).
+ * The disk fault model: what can go wrong, when, and what it does to a member's copy of the log (see
+ * `ReplicaDamage`).
  *
  *     fault                 affects                          harm      remark
  *     slow, low bandwidth   every sync                       delays

@@ -6,7 +6,7 @@ import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
-import type { Observed } from '../../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../../sim/run/scenario.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 
 /** A scenario without faults, in which each client records three entries. */
@@ -33,7 +33,7 @@ function quiet(over: Partial<EtcdScenario>): EtcdScenario {
 
 describe('a scenario’s custom checks', () => {
   it('see all client records in order, and are part of the verdict', () => {
-    let seen: Observed | null = null;
+    let seen: WorkloadRecord | null = null;
     const check: NonNullable<EtcdScenario['check']> = (observed) => {
       seen = observed;
       const violations = [{ ...verbatim('a client was present'), atNs: 5 }];
@@ -47,7 +47,7 @@ describe('a scenario’s custom checks', () => {
     const own = verdict.checks.filter(({ id }) => id === 'none' || id === 'all');
     expect(own.map(({ status }) => status)).toEqual(['violated', 'passed']);
     expect(verdict.violations).toMatchObject([{ id: 'none', message: 'a client was present', atNs: 5 }]);
-    const { notes, clients, woundDown } = seen as unknown as Observed;
+    const { notes, clients, woundDown } = seen as unknown as WorkloadRecord;
     expect([clients, woundDown]).toEqual([2, false]);
     expect(notes.map(({ client, data }) => [client, data])).toEqual([
       [1, 0],
@@ -69,8 +69,8 @@ describe('a scenario’s custom checks', () => {
   });
 
   it('run after the clients finish, if windDownMs allows', () => {
-    const ends = (windDownMs: number): Observed => {
-      let seen: Observed | null = null;
+    const ends = (windDownMs: number): WorkloadRecord => {
+      let seen: WorkloadRecord | null = null;
       const scenario = quiet({
         windDownMs,
         *workload(client) {
@@ -84,7 +84,7 @@ describe('a scenario’s custom checks', () => {
         },
       });
       runScenario({ scenario, seed: '1' });
-      return seen as unknown as Observed;
+      return seen as unknown as WorkloadRecord;
     };
     const enough = ends(5000);
     expect([enough.woundDown, enough.notes.length]).toEqual([true, 2]);

@@ -1,11 +1,11 @@
 import { expect } from 'vitest';
 import { type KeyRange, type KeyValue, rangeCovers } from '../../../core/store/mvcc/revision.ts';
-import type { Event, WatchResponse } from '../../../core/store/watch/messages.ts';
+import type { WatchEvent, WatchResponse } from '../../../core/store/watch/messages.ts';
 import { type Change, text } from './support.ts';
 
 /** The whole history: what every revision changed, and the state after it. */
 export class History {
-  readonly changes = new Map<number, Event[]>();
+  readonly changes = new Map<number, WatchEvent[]>();
   private readonly states = new Map<number, ReadonlyMap<string, KeyValue>>([[1, new Map()]]);
   revision = 1;
 
@@ -13,7 +13,7 @@ export class History {
   add(changes: readonly Change[]): void {
     const main = this.revision + 1;
     const state = new Map(this.states.get(this.revision));
-    const events: Event[] = [];
+    const events: WatchEvent[] = [];
     for (const [name, value] of changes) {
       const before = state.get(name);
       if (value === null) {
@@ -67,7 +67,7 @@ export class WatcherOracle {
   private next: number;
   /** The highest revision at which the watcher was known to be synced. */
   caughtUp: number;
-  private parts: Event[] = [];
+  private parts: WatchEvent[] = [];
   private partsCompactRevision = 0;
   created = false;
   canceled = false;
@@ -83,9 +83,9 @@ export class WatcherOracle {
     this.caughtUp = expectation.start - 1;
   }
 
-  private matching(low: number, high: number): Event[] {
+  private matching(low: number, high: number): WatchEvent[] {
     const { range, noPut, noDelete } = this.expectation;
-    const found: Event[] = [];
+    const found: WatchEvent[] = [];
     for (let revision = low; revision <= high; revision++) {
       for (const event of this.history.changes.get(revision) ?? []) {
         const wanted = event.type === 'PUT' ? !noPut : !noDelete;

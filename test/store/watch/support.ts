@@ -1,7 +1,7 @@
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import { keyRange } from '../../../core/store/mvcc/revision.ts';
 import { MvccStore, type WriteTxn } from '../../../core/store/mvcc/store.ts';
-import type { Event, WatchResponse } from '../../../core/store/watch/messages.ts';
+import type { WatchEvent, WatchResponse } from '../../../core/store/watch/messages.ts';
 import type { WatchLimits, WatchStream } from '../../../core/store/watch/watch_stream.ts';
 import { WatchableStore } from '../../../core/store/watch/watchable_store.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
@@ -87,7 +87,7 @@ export class WatchBench {
 /**
  * Formats an event: `k=v@3` for a put at revision 3, `k@4` for a delete, and `<u@2` for `prev_kv` if present.
  */
-export function eventText({ type, kv, prev_kv }: Event): string {
+export function eventText({ type, kv, prev_kv }: WatchEvent): string {
   const before = prev_kv === undefined ? '' : `<${prev_kv.value}@${prev_kv.mod_revision}`;
   return `${kv.key}${type === 'PUT' ? `=${kv.value}` : ''}@${kv.mod_revision}${before}`;
 }

@@ -19,7 +19,7 @@ import {
   type ActionOf,
   type Fields,
   type MachineRef,
-  type Reference,
+  type MachineField,
 } from '../../../faults/fields.ts';
 import { etcdFault } from './context.ts';
 
@@ -138,7 +138,7 @@ const callSchemas = Object.entries(calls).map(([kind, fields]): z.ZodObject =>
   z.strictObject({ kind: z.literal(kind), ...fields }),
 );
 
-const clientCall: Reference<ClientCall> = {
+const clientCall: MachineField<ClientCall> = {
   schema: (
     z.discriminatedUnion('kind', callSchemas as [z.ZodObject]) as z.ZodType as z.ZodType<ClientCall>
   ).refine(

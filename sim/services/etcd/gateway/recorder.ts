@@ -7,7 +7,7 @@
  */
 import { outcomeOf } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
-import type { Event, WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
+import type { WatchEvent, WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
@@ -100,7 +100,7 @@ export class WatchRecorder {
   /** By watch id, with the events of an incomplete fragmented response. */
   private readonly active = new Map<
     number,
-    { readonly record: RecordedWatch; readonly fragments: (readonly Event[])[] }
+    { readonly record: RecordedWatch; readonly fragments: (readonly WatchEvent[])[] }
   >();
 
   constructor(cluster: Cluster, client: string) {
