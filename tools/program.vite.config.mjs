@@ -114,7 +114,7 @@ export default defineConfig(({ mode }) => ({
           groups: [
             // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
             { name: 'version', test: /\/core\/version/, priority: 2 },
-            { name: 'moment_text', test: /\/sim\/base\/moment_text/, priority: 2 },
+            { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
             { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
             { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
             // `minShareCount` keeps code that only a few commands need out of the shared chunk.

@@ -293,10 +293,7 @@ function promotesLaggard({ member, state, config }: ResponseContext, request: Cl
   return learner?.isLearner === true && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
 }
 
-/**
- * The request that represents a watch, which is rejected for the same reasons as any request that learners do
- * not serve.
- */
+/** Represents a watch here, because learners reject both this request and watches for the same reasons. */
 export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;
 
 function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
