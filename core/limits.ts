@@ -21,8 +21,8 @@ export const messageBytesMax = 1024 * 1024;
 export const inflightMessagesMax = 512;
 
 /**
- * Recent entries cached by a `SharedByEntry`. Members of a simulated cluster are rarely further apart than
- * this.
+ * The number of recent log entries whose derived values a `SharedByEntry` cache keeps. The members of a
+ * simulated cluster share that cache, and are rarely more entries apart than this.
  */
 export const sharedEntries = 64;
 /** `SharedByEntry` does not cache larger entries, to bound its memory use. */
@@ -57,9 +57,9 @@ export const v2HistoryBytesMax = 8 * 1024 * 1024;
  */
 export const storedNameBytesMax = 32_768;
 /**
- * Maximum ranges that a txn reads, compares or deletes, including nested txns. It equals the maximum for a
- * flat txn. etcd counts only the largest of sibling txns, so a 1 MB request could make every member scan all
- * keys 100,000 times.
+ * Maximum number of key ranges that a txn reads, compares or deletes, including in nested txns. A txn without
+ * nesting can just reach it. etcd's own limit does not add up sibling txns, so a 1 MB request could make
+ * every member scan all keys 100,000 times.
  */
 export const txnRangesMax = 3 * txnOperationsMax;
 /**
@@ -97,7 +97,8 @@ export const linkProbeIntervalMs = 1000;
 /** A member considers a peer disconnected after receiving nothing from it for this long. */
 export const linkSilenceMs = 2500;
 /**
- * A learner may become a voter when it has this much of the leader's log, in percent (etcd: readyPercent).
+ * A learner can be promoted to voter once it has replicated this percentage of the leader's log (etcd:
+ * readyPercent).
  */
 export const learnerReadyPercent = 90;
 /** Interval at which the leader expires v2 store keys (etcd: syncTicker). */
@@ -119,14 +120,17 @@ export type AutoCompaction =
 /** Grace period between a member learning of its own removal and stopping. */
 export const removedGraceMs = 1000;
 
-/** etcd: SegmentSizeBytes = 64 * 1000 * 1000. */
+/** The size at which a new WAL file begins (etcd: SegmentSizeBytes). */
 export const walSegmentBytes = 64_000_000;
 /**
- * WAL preallocation step on a real disk. It holds about 1,000 small puts, and syncing this many zeros adds no
- * noticeable latency.
+ * On a real disk, the WAL file is extended with zeros in steps of this size. One step holds about 1,000 small
+ * puts, and syncing it adds no noticeable latency.
  */
 export const walPreallocationBytes = 256 * 1024;
-/** Files kept by a purge (etcd --max-wals, --max-snapshots). */
+/**
+ * The number of WAL files and of snapshot files that are kept when old ones are purged (etcd --max-wals,
+ * --max-snapshots).
+ */
 export const walFilesKept = 5;
 export const snapshotFilesKept = 5;
 /**
@@ -165,8 +169,8 @@ export const batchOperationsMax = 10_000;
 export const compactionBatchLimit = 1000;
 export const compactionPauseMs = 10;
 /**
- * Hashes of the latest compactions that a member keeps, so that members can be compared at them (etcd:
- * hashStorageMaxSize).
+ * The number of recent compactions whose data hash a member keeps. Comparing these hashes between members
+ * detects corruption (etcd: hashStorageMaxSize).
  */
 export const compactionHashesKept = 10;
 /** Size of the cache of decoded key-value pairs: about 300,000 small pairs. */
@@ -178,7 +182,10 @@ export const sectorBytes = 512;
 
 /** Longest time to live of a lease (etcd: MaxLeaseTTL). */
 export const leaseTtlSecondsMax = 9_000_000_000;
-/** Interval at which the primary lessor checks for expired leases and due checkpoints (etcd: runLoop). */
+/**
+ * Interval at which the leader checks for expired leases and for lease checkpoints that are due (etcd: the
+ * lessor's runLoop).
+ */
 export const leaseCheckIntervalMs = 500;
 /** Maximum leases revoked per second, spread evenly over the expiry checks (etcd: leaseRevokeRate). */
 export const leaseRevokesPerSecond = 1000;
@@ -204,10 +211,16 @@ export const leaseStalledTicks = 3;
  */
 export const watchChannelSlots = 128;
 export const watchControlSlots = 16;
-/** Unsynced watchers served per sync round, and revisions sent to each of them per round (etcd). */
+/**
+ * Limits for one catch-up pass over the watchers that lag behind the store ("unsynced" in etcd): the watchers
+ * served, and the revisions sent to each.
+ */
 export const watchersPerSync = 512;
 export const watchBatchRevisionsMax = 1000;
-/** Retry intervals for unsynced watchers and for victims, the watchers whose channel was full (etcd). */
+/**
+ * Intervals between catch-up passes for watchers that lag behind the store, and between retries for watchers
+ * whose response buffer was full (etcd: unsynced watchers and victims).
+ */
 export const watchSyncIntervalMs = 100;
 export const watchVictimIntervalMs = 10;
 /** Interval of progress notifications to idle watchers that requested them, plus up to 10% jitter (etcd). */
@@ -261,7 +274,7 @@ export type MemberLimits = {
   readonly messageBytesMax: number;
   /** The limit on unacknowledged MsgApps to one follower. Default: 512. */
   readonly inflightMessagesMax: number;
-  /** The committed but unapplied entries above which requests are rejected. Default: 5,000. */
+  /** A member rejects requests while more entries than this are committed but not applied. Default: 5,000. */
   readonly unappliedEntriesMax: number;
   /** The number of applied entries between snapshots. Default: 100,000. */
   readonly snapshotCount: number;
@@ -297,15 +310,18 @@ export type MemberLimits = {
   readonly leaseCheckpointBatchMax: number;
   /** The event responses that a watch stream buffers. Default: 128. */
   readonly watchChannelSlots: number;
-  /** The control responses that a watch stream buffers. Default: 16. */
+  /**
+   * The number of control responses, such as `created` and `canceled`, that a watch stream buffers. Default:
+   * 16.
+   */
   readonly watchControlSlots: number;
-  /** The unsynced watchers served per sync round. Default: 512. */
+  /** The most lagging watchers that one catch-up pass serves. Default: 512. */
   readonly watchersPerSync: number;
-  /** The revisions sent to an unsynced watcher per round. Default: 1,000. */
+  /** The most revisions that one catch-up pass sends to a lagging watcher. Default: 1,000. */
   readonly watchBatchRevisionsMax: number;
-  /** The retry interval for unsynced watchers. Default: 100. */
+  /** The interval between catch-up passes for watchers that lag behind the store. Default: 100. */
   readonly watchSyncIntervalMs: number;
-  /** The retry interval for watchers whose channel was full. Default: 10. */
+  /** The retry interval for watchers whose response buffer was full. Default: 10. */
   readonly watchVictimIntervalMs: number;
   /** The interval of progress notifications to idle watchers. Default: 600,000. */
   readonly watchProgressIntervalMs: number;
@@ -313,7 +329,7 @@ export type MemberLimits = {
   readonly watchResponseBytesMax: number;
 };
 
-/** Learners in a cluster at a time (etcd: maxLearners). */
+/** The maximum number of learners in a cluster (etcd: maxLearners). */
 export const learnersMax = 1;
 
 /**
@@ -339,13 +355,13 @@ export const filesReserved = 150;
 /** Maximum connections over all peer listeners. Each peer needs only a few. */
 export const peerConnectionsMax = 256;
 /**
- * Maximum bytes of partly received request bodies. The limit applies once to all clients and once to all
- * peers.
+ * Maximum total bytes of request bodies that are still being received. Clients share one such budget, and
+ * peers share another.
  */
 export const bodiesBytesMax = 256 * 1024 * 1024;
 /**
- * Maximum bytes of responses that clients have not read yet, per connection and in total. Above the total,
- * only small responses are buffered.
+ * Maximum bytes of buffered responses that clients have not read yet, per connection and over all
+ * connections. While the overall limit is exceeded, only small responses are buffered.
  */
 export const unreadBytesMax = 128 * 1024 * 1024;
 export const allUnreadBytesMax = 512 * 1024 * 1024;

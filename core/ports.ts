@@ -1,14 +1,16 @@
 /**
- * The interfaces through which the core reaches the outside world. No port returns a Promise. The member
- * submits a slow operation with a token, and the host later calls the member back with that token. This lets
- * the same core run in the simulator and on a real machine.
+ * The ports: the interfaces through which the core reaches the clock, network and disk. They are implemented
+ * by a host, which is either the simulator or a real Node process.
+ *
+ * No port returns a Promise. The member submits a slow operation with a token, and the host later calls the
+ * member back with that token. This lets the same core run in both hosts.
  */
 import type { ByteString } from './base/bytes.ts';
 import type { NodeId, RequestId } from './base/ids.ts';
 
 /**
- * Identifies a submitted operation or timer. The member chooses it, and the host passes it back on
- * completion.
+ * Identifies a submitted I/O operation or timer. The member chooses the token, and the completion callback
+ * receives it.
  */
 export type Token = number;
 
@@ -163,7 +165,10 @@ export interface Ports<T extends Traffic> {
   readonly log: Log;
 }
 
-/** The callbacks through which the host delivers events and completions. A member implements them. */
+/**
+ * The callbacks through which the simulator or the real server delivers messages, timers and I/O completions.
+ * A member implements them.
+ */
 export interface PortHandler<T extends Traffic> {
   onTimer(token: Token): void;
   onMessage(message: T['message']): void;
@@ -172,7 +177,7 @@ export interface PortHandler<T extends Traffic> {
   /** Called when a snapshot transfer has succeeded or failed. */
   onSnapshotSent(to: NodeId, delivered: boolean): void;
   onDisk(token: Token, error: DiskErrorCode | null): void;
-  /** `token` is the client's auth token, if it sent one. */
+  /** Called when a client request arrives. `token` is the client's auth token, if it sent one. */
   onRequest(id: RequestId, request: T['request'], token?: ByteString): void;
   /**
    * Called when a client opens a watch stream. At most `window` responses may be unacknowledged (see

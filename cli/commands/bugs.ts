@@ -188,7 +188,7 @@ function formatBugRun(bug: InjectedBug, script: BugScript, info: RunInfo, style:
   const text = (line: string): string => wrapped(line, '  ');
   return [
     style(`${code}${bug.id}  ${bug.title}`, 'bold'),
-    style(wrapped(`${bug.source}; versions: ${bug.versions}`, ''), 'dim'),
+    style(wrapped(`source: ${bug.source}; affected: ${bug.versions}`, ''), 'dim'),
     ...part('guarantee', [text(bug.guarantee)]),
     ...part('bug', [text(bug.cause)]),
     ...part(

@@ -51,7 +51,7 @@ export function defineExplore(command: CliCommand): void {
     .addOptions(runOptions())
     .option(
       '--time <T>',
-      'wall time limit; with --guided, half of it for each part (default: 60s)',
+      'wall time limit; with --guided, the guided search gets half of it (default: 60s)',
       parseDurationMs,
     )
     .json()

@@ -194,7 +194,7 @@ function hasOpened(
 
 function factsOf(name: string, member: Member, { directory }: ImportedMember): OpenedMember {
   const { store, term, appliedIndex } = member;
-  if (store === null) throw new Error(`${name} has no store`);
+  if (store === null) throw new Error(`internal error: ${name} has started, but its key-value store is not open`);
   const { currentRevision: revision, compactRevision } = store;
   const everything = keyRange(fromText('\0'), fromText('\0'));
   return {

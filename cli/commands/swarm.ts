@@ -230,7 +230,7 @@ export function resultsPath(
 function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
   const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
   if (found !== undefined) return found;
-  if (name !== canary.scenario) throw new Error(`the swarm has no scenario ${name}`);
+  if (name !== canary.scenario) throw new Error(`internal error: a result names the scenario ${name}, which is not part of this swarm`);
   return scenarioNamed(name);
 }
 

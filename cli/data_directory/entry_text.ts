@@ -120,7 +120,7 @@ function raftRequest(data: Uint8Array): string {
     else if (reader.field === idField) reader.skip();
     else parts.push(requestField(reader));
   }
-  if (parts.length === 0) throw new ProtobufError('no request');
+  if (parts.length === 0) throw new ProtobufError('the entry holds no request');
   return parts.join(', ') + userSuffix;
 }
 

@@ -312,7 +312,7 @@ export function readDirectory(disk: Disk, { node, cluster }: WalDump): ImportedD
 
 function tooLarge(): UsageError {
   return new UsageError(
-    `the directory holds more than ${bytesMax / 1024 / 1024} MiB, too much for a simulated disk.`,
+    `the directory holds more than ${bytesMax / 1024 / 1024} MiB, which is the limit of a simulated disk.`,
   );
 }
 

@@ -78,7 +78,7 @@ export class BuildWorkspace {
     try {
       this.folder ??= mkdtempSync(join(tmpdir(), 'detcd-fleet-'));
     } catch (error) {
-      throw new UsageError(`builds need a folder in ${tmpdir()}: ${failureReason(error)}`);
+      throw new UsageError(`can't create a folder in ${tmpdir()} to unpack builds: ${failureReason(error)}`);
     }
     return mkdtemp(join(this.folder, 'work-'));
   }
@@ -100,7 +100,7 @@ export class BuildWorkspace {
       const commit = isHere ? await commitOf('HEAD', ref) : await commitOf(ref, '.');
       if (!isHere && commit === null && !/^[\w@].*@/.test(ref))
         throw new UsageError(
-          `--build: expected a tarball, a folder, a commit or NAME@VERSION, and found no "${ref}".`,
+          `--build: expected a tarball, a folder, a commit or NAME@VERSION, but "${ref}" is none of these.`,
         );
       const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
       if (isHere || commit !== null) directory = source;

@@ -21,7 +21,7 @@ export type PermissionType = (typeof permissionType.names)[number];
 export const permission = messageSchema('authpb.Permission', {
   permType: enumeration(1, permissionType),
   key: bytes(2),
-  /** As in RangeRequest. */
+  /** The exclusive end of the key range. It has the same special values as `RangeRequest.range_end`. */
   range_end: bytes(3),
 });
 export interface Permission extends MessageOf<typeof permission> {}
@@ -79,7 +79,7 @@ export interface UserDeleteRequest extends MessageOf<typeof userDeleteRequest> {
 export const userChangePasswordRequest = messageSchema('etcdserverpb.AuthUserChangePasswordRequest', {
   name: string(1),
   password: optional(string(2)),
-  /** As in UserAddRequest. */
+  /** The base64 bcrypt hash that replaces the password in the Raft log since etcd 3.5. */
   hashedPassword: optional(string(3)),
 });
 export interface UserChangePasswordRequest extends MessageOf<typeof userChangePasswordRequest> {}
@@ -158,7 +158,7 @@ export type RoleRevokePermissionResponse = HeaderOnlyResponse;
 
 export const userGetResponse = messageSchema('etcdserverpb.AuthUserGetResponse', {
   header,
-  /** In byte order. */
+  /** The names of the user's roles, sorted in byte order. */
   roles: repeated(string(2)),
 });
 export interface UserGetResponse extends MessageOf<typeof userGetResponse> {}

@@ -10,7 +10,10 @@ import { fieldToJson, isLeftOut, messageToJson } from './json.ts';
 import type { MessageSchema, NamedField, RawMessage } from './schema.ts';
 import { wireCodec } from './wire.ts';
 
-/** Charged per object and array element, so that many tiny items count as a large message. */
+/**
+ * The size that `estimateBytes` adds for each object and array element, so that many tiny items count as a
+ * large message.
+ */
 const itemBytes = 32;
 
 /** Estimates the encoded size of plain data. Stops counting once the estimate exceeds `limit`. */
@@ -31,7 +34,9 @@ export function estimateBytes(value: unknown, limit: number): number {
 type Segment =
   | { readonly kind: 'message'; readonly schema: MessageSchema<unknown>; readonly value: unknown }
   | { readonly kind: 'bytes'; readonly value: ByteString }
-  /** For a repeated field, `value` is an array of consecutive elements. */
+  /**
+   * A value that is encoded in one step. For a repeated field, `value` is an array of consecutive elements.
+   */
   | { readonly kind: 'whole'; readonly value: unknown };
 
 function* splitField({ type, repeated }: NamedField, field: unknown, chunkBytes: number): Generator<Segment> {
@@ -114,12 +119,13 @@ export interface MeasuredMessage {
   readonly chunks: Iterable<Uint8Array>;
 }
 
-/** Shared by all messages: its contents are never needed across a `yield`. */
+/** A scratch buffer. All messages can share it, because its contents are never needed across a `yield`. */
 const scratch = new ProtobufWriter();
 
 /**
- * Protobuf puts a message's length before its bytes, so incremental encoding takes two passes. This is the
- * first. It yields the number of bytes that each step processed, and returns the second pass.
+ * Computes a message's protobuf length incrementally. Protobuf puts the length before the bytes, so encoding
+ * in chunks takes two passes: this one measures, and the returned `chunks` encode. Yields the number of bytes
+ * that each step processed.
  */
 export function* measureProtobuf<T>(
   schema: MessageSchema<T>,

@@ -59,12 +59,12 @@ const keyValueSpecs = {
   leaseProvided: refused('INVALID_ARGUMENT', 'lease is provided'),
   tooManyOps: refused('INVALID_ARGUMENT', 'too many operations in txn request'),
   duplicateKey: refused('INVALID_ARGUMENT', 'duplicate key given in txn request'),
-  /** Since 3.5. */
+  /** etcd has this error since 3.5. */
   invalidSortOption: refused('INVALID_ARGUMENT', 'invalid sort option'),
   requestTooLarge: refused('INVALID_ARGUMENT', 'request is too large'),
   /**
-   * Not an etcd error, though etcd's gRPC layer fails such a call with the same code. A txn's writes still
-   * take effect.
+   * The response exceeds detcd's size limit. etcd has no such error, but its gRPC layer fails an oversized
+   * response with the same code. The writes of a txn still take effect.
    */
   responseTooLarge: undecided('RESOURCE_EXHAUSTED', 'response is too large'),
 
@@ -72,7 +72,10 @@ const keyValueSpecs = {
   keyNotFound: refused('INVALID_ARGUMENT', 'key not found'),
   compacted: refused('OUT_OF_RANGE', 'mvcc: required revision has been compacted'),
   futureRevision: refused('OUT_OF_RANGE', 'mvcc: required revision is a future revision'),
-  /** Also returned for a write that was applied over the quota, so the outcome is unknown. */
+  /**
+   * The database exceeds its quota. etcd can return this error for a write that it has applied, so the
+   * outcome is unknown.
+   */
   noSpace: undecided('RESOURCE_EXHAUSTED', 'mvcc: database space exceeded'),
   leaseNotFound: refused('NOT_FOUND', 'requested lease not found'),
   leaseExists: refused('FAILED_PRECONDITION', 'lease already exists'),
@@ -82,7 +85,10 @@ const keyValueSpecs = {
 const membershipSpecs = {
   memberExists: refused('FAILED_PRECONDITION', 'member ID already exist'),
   peerUrlExists: refused('FAILED_PRECONDITION', 'Peer URLs already exists'),
-  /** rpctypes declares FAILED_PRECONDITION, but etcd's gRPC layer sends it without a status. */
+  /**
+   * etcd's rpctypes package declares FAILED_PRECONDITION for this error, but clients receive UNKNOWN, because
+   * etcd's gRPC layer does not translate it.
+   */
   memberNotEnoughStarted: refused('UNKNOWN', 're-configuration failed due to not enough started members'),
   memberBadUrls: refused('INVALID_ARGUMENT', 'given member URLs are invalid'),
   memberNotFound: refused('NOT_FOUND', 'member not found'),
@@ -106,13 +112,17 @@ const serverSpecs = {
   // Caused by the member's state when the request arrived.
   tooManyRequests: refused('RESOURCE_EXHAUSTED', 'too many requests'),
   noLeader: refused('UNAVAILABLE', 'no leader'),
-  /** An alarm without a member and type has an empty record, which crashes every member of a real etcd. */
+  /**
+   * Rejects an alarm request that names neither a member nor an alarm type. It would be stored as an empty
+   * record, which crashes every member of a real etcd.
+   */
   alarmNotGiven: refused('INVALID_ARGUMENT', 'alarm not given'),
   notCapable: refused('FAILED_PRECONDITION', 'not capable'),
   corrupt: refused('DATA_LOSS', 'corrupt cluster'),
   proposalDropped: untranslated('raft proposal dropped', 'not-applied'),
 
-  // The member stopped waiting. A proposal may still commit afterwards.
+  // The member gave up waiting for the request's result. A request that was already proposed may still
+  // commit.
   watchCanceled: undecided('CANCELLED', 'watch canceled'),
   leaderChanged: undecided('UNAVAILABLE', 'leader changed'),
   stopped: undecided('UNAVAILABLE', 'server stopped'),

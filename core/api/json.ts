@@ -32,7 +32,7 @@ export function routeOf(path: string): RequestKind | 'watch' | 'snapshot' | null
   return kindByPath.get(path) ?? null;
 }
 
-/** Throws JsonError. */
+/** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
 export function requestFromJson(kind: RequestKind, text: string): ClientRequest {
   return requestOf(kind, messageFromJson(rpcOf(kind).request, text));
 }
@@ -41,7 +41,7 @@ export function requestToJson(request: ClientRequest): string {
   return messageToJson(rpcOf(request.kind).request, bodyOf(request));
 }
 
-/** Throws JsonError. */
+/** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
 export function responseFromJson(kind: RequestKind, text: string): SuccessResponse {
   return responseOf(kind, messageFromJson(rpcOf(kind).response, text, Infinity));
 }
@@ -51,7 +51,7 @@ export function responseToJson(response: SuccessResponse): string {
   return messageToJson(rpcOf(response.kind).response, bodyOf(response));
 }
 
-/** Throws JsonError. */
+/** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
 export function watchRequestFromJson(text: string): WatchRequest {
   return messageFromJson(watchRpc.request, text);
 }
@@ -105,7 +105,10 @@ export function messageToJson<T>(schema: MessageSchema<T>, value: T): string {
   return `{${members.join(',')}}`;
 }
 
-/** Members of a oneof and nested messages are printed even when they are zero. */
+/**
+ * Whether the JSON output omits this field. Zero values and empty lists are omitted, but oneof fields and
+ * nested messages are printed even when they are zero.
+ */
 export function isLeftOut(spec: NamedField, value: unknown): boolean {
   if (spec.repeated) return (value as readonly unknown[]).length === 0;
   return spec.presence !== 'oneof' && isZero(spec.type, value);
@@ -446,8 +449,8 @@ const literals: readonly (readonly [string, null | boolean])[] = [
 ];
 
 /**
- * Enough for any 64-bit integer. The limit matters because BigInt parsing is quadratic: 4 MB of digits takes
- * 13 s.
+ * The longest integer literal that is parsed as a bigint, enough for any 64-bit integer. The limit matters
+ * because BigInt parsing is quadratic: 4 MB of digits takes 13 s.
  */
 const integerDigitsMax = 20;
 

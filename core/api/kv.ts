@@ -23,7 +23,7 @@ import {
 } from './schema.ts';
 
 export const responseHeader = messageSchema('etcdserverpb.ResponseHeader', {
-  /** All 64 bits, as in etcd. */
+  /** The 64-bit id of the cluster. */
   cluster_id: uint64Id(1),
   /** The member that sent the response. */
   member_id: uint64Id(2),
@@ -36,7 +36,10 @@ export interface ResponseHeader extends MessageOf<typeof responseHeader> {}
 /** The first field of every response. */
 export const header = message<ResponseHeader>(1, responseHeader);
 
-/** KeyValue is declared by the store, which writes the same bytes into the backend. */
+/**
+ * The schema of a key-value pair. Its TypeScript type is declared by the MVCC store, which writes the same
+ * encoding to the backend database.
+ */
 export const keyValue = schemaOf<KeyValue>('mvccpb.KeyValue', {
   key: bytes(1),
   create_revision: int64(2),
@@ -114,7 +117,7 @@ export interface PutResponse extends MessageOf<typeof putResponse> {}
 
 export const deleteRangeRequest = messageSchema('etcdserverpb.DeleteRangeRequest', {
   key: bytes(1),
-  /** As in RangeRequest. */
+  /** The exclusive end of the key range. It has the same special values as `RangeRequest.range_end`. */
   range_end: optional(bytes(2)),
   prev_kv: optional(bool(3)),
 });
@@ -158,7 +161,10 @@ const compareFields = {
   mod_revision: oneof(int64(6)),
   value: oneof(bytes(7)),
   lease: oneof(int64Id(8)),
-  /** As in RangeRequest; with a range, every key in it must satisfy the comparison. */
+  /**
+   * The end of a key range, as in RangeRequest. If it is set, every key in the range must satisfy the
+   * comparison.
+   */
   range_end: optional(bytes(64)),
 };
 /** The wire form, in which the target appears twice: as an enum and as the oneof member that is set. */

@@ -17,9 +17,9 @@ import {
 } from './schema.ts';
 
 export const leaseGrantRequest = messageSchema('etcdserverpb.LeaseGrantRequest', {
-  /** In seconds. The member raises it to its minimum TTL if necessary. */
+  /** The requested time to live in seconds. The server raises it to its minimum TTL if necessary. */
   TTL: int64(1),
-  /** Absent or 0: the member chooses. */
+  /** The lease id. If it is absent or 0, the server generates an id. */
   ID: optional(int64Id(2)),
 });
 export interface LeaseGrantRequest extends MessageOf<typeof leaseGrantRequest> {}
@@ -98,7 +98,7 @@ export interface LeaseLeasesResponse extends MessageOf<typeof leaseLeasesRespons
 /** A lease's remaining TTL. The leader writes it to the log so that a new leader does not reset the TTL. */
 export const leaseCheckpoint = messageSchema('etcdserverpb.LeaseCheckpoint', {
   ID: int64Id(1),
-  /** Seconds. */
+  /** The remaining time to live in seconds. */
   remaining_TTL: int64(2),
 });
 export interface LeaseCheckpoint extends MessageOf<typeof leaseCheckpoint> {}

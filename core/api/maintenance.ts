@@ -24,11 +24,11 @@ export type AlarmType = (typeof alarmType.names)[number] | number;
 export type AlarmAction = (typeof alarmAction.names)[number];
 
 export const alarmRequest = messageSchema('etcdserverpb.AlarmRequest', {
-  /** Absent: GET. */
+  /** Whether to list, raise or clear alarms. Default: GET. */
   action: optional(enumeration(1, alarmAction)),
-  /** The member concerned; with GET, absent or 0 means all. */
+  /** The member that the alarm is about. For GET, absent or 0 selects all members. */
   memberID: optional(uint64Id(2)),
-  /** With GET, absent or NONE means all. */
+  /** The alarm type. For GET, absent or NONE selects all types. */
   alarm: optional(enumeration(3, alarmType)),
 });
 export interface AlarmRequest extends MessageOf<typeof alarmRequest> {}
@@ -61,7 +61,7 @@ export const statusResponse = messageSchema('etcdserverpb.StatusResponse', {
   raftIndex: uint64(5),
   raftTerm: uint64(6),
   raftAppliedIndex: uint64(7),
-  /** Such as `etcdserver: no leader` and alarms. */
+  /** Messages for the member's current problems, such as `etcdserver: no leader` or an active alarm. */
   errors: repeated(string(8)),
   /** Bytes of the backend's file without free pages. */
   dbSizeInUse: int64(9),
@@ -86,7 +86,7 @@ export interface HashRequest extends MessageOf<typeof hashRequest> {}
 
 export const hashResponse = messageSchema('etcdserverpb.HashResponse', {
   header,
-  /** 32 bits. */
+  /** The 32-bit hash of the backend database. */
   hash: uint32(2),
 });
 export interface HashResponse extends MessageOf<typeof hashResponse> {}

@@ -30,7 +30,10 @@ export interface RequestHeader {
   readonly ID: number;
   /** The requesting user, if auth is enabled. */
   readonly username?: ByteString;
-  /** The auth store's revision at admission, re-checked at apply. */
+  /**
+   * The auth store's revision when the member accepted the request. It is checked again when the entry is
+   * applied.
+   */
   readonly auth_revision?: number;
   /**
    * If true, etcd 3.4 members may also apply this entry, so every member must check permissions by 3.4's
@@ -40,7 +43,8 @@ export interface RequestHeader {
 }
 
 /**
- * What etcd 3.5 and later put into the log instead of v2 requests (membershippb); etcd 3.4 has none of these.
+ * Sets the cluster version. This and the next two requests (package membershippb) replace v2 requests in the
+ * Raft log since etcd 3.5.
  */
 const clusterVersionSetRequest = messageSchema('membershippb.ClusterVersionSetRequest', {
   /** Such as 3.5.0. */
@@ -71,7 +75,7 @@ const internalAuthenticateRequest = messageSchema('etcdserverpb.InternalAuthenti
   name: string(1),
   /** Always empty, to keep the password out of the log. */
   password: string(2),
-  /** Random letters; the member that applies it appends the entry's index. */
+  /** The random prefix of the token. Each member completes the token by appending the Raft entry's index. */
   simple_token: string(3),
 });
 interface InternalAuthenticateRequest extends MessageOf<typeof internalAuthenticateRequest> {}
@@ -81,7 +85,7 @@ interface AuthStatusRequest extends MessageOf<typeof authStatusRequest> {}
 
 interface RaftField<Body> {
   readonly number: number;
-  /** As in InternalRaftRequest, for dumps. */
+  /** The field's name in InternalRaftRequest, shown when a log is dumped. */
   readonly name: string;
   readonly schema: MessageSchema<Body>;
 }
@@ -190,7 +194,7 @@ const entryWriter = new ProtobufWriter();
 export function encodeRaftRequest(entry: InternalRaftRequest): Uint8Array {
   const { header, request } = entry;
   const codec = codecByKind.get(request.kind);
-  if (codec === undefined) throw new RangeError(`${request.kind} does not go through the log`);
+  if (codec === undefined) throw new RangeError(`a ${request.kind} request cannot be encoded as a Raft entry, because it is never proposed`);
   const writer = entryWriter;
   const body = (request as unknown as Readonly<Record<string, unknown>>)[request.kind];
   writer.reset();
@@ -264,12 +268,12 @@ function readHeader(reader: ProtobufReader): RequestHeader {
   return header;
 }
 
-/** Maps ids above 2^53 to 0. They were decoded as clamped or negative numbers. */
+/** Maps request ids above 2^53 to 0. The protobuf reader returns such ids as clamped or negative numbers. */
 function knownId(id: number): number {
   return id > 0 && id < Number.MAX_SAFE_INTEGER ? id : 0;
 }
 
-/** For entries that must be v3 requests: throws ProtobufError on anything else. */
+/** Decodes an entry that must be a v3 request. Throws ProtobufError on anything else. */
 export function decodeRaftRequest(bytes: Uint8Array): InternalRaftRequest {
   const entry = readFields(bytes);
   if (entry.kind === 'v3') return { header: entry.header, request: entry.request };

@@ -175,8 +175,8 @@ export const rpcs = {
     maintenance.defragmentRequest,
     maintenance.defragmentResponse,
   ),
-  // In etcd 3.4, Hash and HashKV both declare this path and Hash wins. HashKV has its own path only since
-  // 3.6.
+  // In etcd 3.4, Hash and HashKV both declare the gateway path /v3/maintenance/hash, and Hash serves it.
+  // HashKV has its own path only since 3.6.
   hash: rpc<maintenance.HashRequest, maintenance.HashResponse>(
     'Maintenance/Hash',
     ['/v3/maintenance/hash'],
@@ -378,8 +378,8 @@ const authKinds = [
 ] as const;
 
 /**
- * Any Auth service request except Authenticate, which takes two steps. All of them go through the log, even
- * reads.
+ * Any Auth service request except Authenticate. All of them go through the Raft log, even reads. Authenticate
+ * is separate because its password is verified before anything is proposed.
  */
 export type AuthRequest = Extract<ClientRequest, { readonly kind: (typeof authKinds)[number] }>;
 
@@ -390,8 +390,8 @@ export function isAuthRequest(request: { readonly kind: string }): request is Au
 }
 
 /**
- * A header with only the revision set. Responses nested in a txn keep it. `withMember` completes the
- * outermost one.
+ * Returns a response header with only the revision set. `withMember` later fills in the other fields of the
+ * outermost header, but not those of responses nested in a txn.
  */
 export function revisionHeader(revision: number): ResponseHeader {
   return { cluster_id: 0n, member_id: 0n, revision, raft_term: 0 };
@@ -450,7 +450,7 @@ export function validateRequest(
       return request.role_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
     case 'role_grant_permission': {
       const { perm } = request.role_grant_permission;
-      // Applying this would crash every etcd 3.4 member. etcd 3.5 rejects it.
+      // A grant without a permission would crash every etcd 3.4 member that applied it. etcd 3.5 rejects it.
       if (perm === undefined) return errors.permissionNotGiven;
       return isValidPermission(perm) ? null : errors.invalidAuthManagement;
     }
@@ -473,8 +473,8 @@ function checkOp(op: RequestOp, operationsMax: number): ErrorResponse | null {
 }
 
 /**
- * An unknown sort order means no sorting. An unknown sort target crashes etcd 3.4, so it is rejected as in
- * 3.5.
+ * Validates a range request. An unknown sort order means no sorting. An unknown sort target crashes etcd 3.4,
+ * so it is rejected, as in 3.5.
  */
 function checkRange({ key, sort_order, sort_target }: kv.RangeRequest): ErrorResponse | null {
   if (key.length === 0) return errors.emptyKey;
@@ -482,8 +482,9 @@ function checkRange({ key, sort_order, sort_target }: kv.RangeRequest): ErrorRes
 }
 
 /**
- * Validates a txn and enforces etcd's operation limit. Each level uses up the length of its longest list, and
- * the remainder applies to each nested txn separately. So nesting levels add up, but sibling txns do not.
+ * Validates a txn and enforces etcd's limit on operations. A txn counts as the length of its longest list
+ * (compare, success or failure). Each nested txn may use what remains of the limit, so nesting levels add up
+ * but sibling txns do not.
  */
 function checkTxn(txn: TxnRequest, operationsMax: number): ErrorResponse | null {
   const operations = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
@@ -521,7 +522,7 @@ function checkTxnTotals(txn: TxnRequest): ErrorResponse | null {
   return isTooMuch ? errors.tooManyOps : null;
 }
 
-/** Keys that operations, nested txns included, may put, and those that they may delete. */
+/** The keys that a list of operations may put or delete, including in nested txns. */
 interface Footprint {
   readonly puts: SortedMap<ByteString, true>;
   readonly deletes: KeySet;
@@ -540,8 +541,8 @@ function checkDuplicateKeys(txn: TxnRequest): ErrorResponse | null {
 }
 
 /**
- * Returns null if two operations conflict. The recursion is safe, because `checkTxn` has already bounded the
- * depth.
+ * Returns the keys that `ops` may write, or null if two operations write the same key. The recursion is safe,
+ * because `checkTxn` has already bounded the depth.
  */
 function footprintOf(ops: readonly RequestOp[]): Footprint | null {
   let all: Footprint = { puts: new SortedMap(), deletes: new KeySet() };

@@ -31,7 +31,7 @@ export type ValueType =
 export interface EnumSchema<Name extends string> {
   /** The fully qualified name, such as `etcdserverpb.RangeRequest.SortOrder`. */
   readonly enumName: string;
-  /** In the order of their numbers, from 0. */
+  /** The names of the enum's values, indexed by their numbers. */
   readonly names: readonly Name[];
 }
 
@@ -84,9 +84,12 @@ export interface NamedField extends FieldSpec {
 export type RawMessage = Readonly<Record<string, unknown>>;
 
 export interface MessageSchema<T> {
-  /** With its package, such as `etcdserverpb.PutRequest`. */
+  /** The fully qualified message name, such as `etcdserverpb.PutRequest`. */
   readonly name: string;
-  /** In .proto declaration order, which JSON uses. The wire format orders by field number. */
+  /**
+   * The fields in .proto declaration order, which is also the order in JSON. Protobuf orders them by field
+   * number instead.
+   */
   readonly fields: readonly NamedField[];
   /** The name of the message's oneof, if it has one. */
   readonly oneofName?: string;
@@ -183,7 +186,7 @@ export function unionSchema<T, Raw>(
   };
 }
 
-/** protoc's JSON name: a capital instead of each underscore and the letter after it. */
+/** Converts snake_case to camelCase, as protoc does for JSON field names. */
 function camelCase(name: string): string {
   return name.replace(/_(.)/g, (_match, letter: string) => letter.toUpperCase());
 }

@@ -23,8 +23,8 @@ import type { WatchRequest, WatchResponse } from './watch.ts';
 interface ValueCodec {
   write(writer: ProtobufWriter, value: unknown): void;
   /**
-   * `present` is the value from earlier occurrences of the field. For a message field, `nested` is the
-   * decoded message.
+   * Reads one occurrence of the field and returns the field's new value. `present` is the value from earlier
+   * occurrences. For a message field, `nested` is the already decoded message.
    */
   read(reader: ProtobufReader, present: unknown, nested: unknown): unknown;
   /** The default for a required field that is absent on the wire. */
@@ -153,7 +153,7 @@ interface FieldCodec {
   readonly name: string;
   readonly spec: NamedField;
   readonly value: ValueCodec;
-  /** Null for a field that holds no messages. */
+  /** Returns the codec of the field's message type. Null if the field is a scalar. */
   readonly nested: FindNested | null;
 }
 
@@ -178,7 +178,7 @@ export class WireCodec<T> {
   private readonly inWireOrder: readonly FieldCodec[];
   private readonly byNumber: ReadonlyMap<number, FieldCodec>;
   private readonly required: readonly FieldCodec[];
-  /** For `ProtobufWriter.message`, which takes a bare function. */
+  /** Encodes a message. It is a bound function, so that it can be passed to `ProtobufWriter.message`. */
   readonly encode: (writer: ProtobufWriter, message: T) => void;
 
   constructor(schema: MessageSchema<T>) {
@@ -322,7 +322,7 @@ export function bodyOf(message: ClientRequest | SuccessResponse): unknown {
   return (message as unknown as Readonly<Record<string, unknown>>)[message.kind];
 }
 
-/** The rpc of a kind, for code that handles all of them alike. */
+/** Returns the RPC definition for a request kind, with its message types erased for generic code. */
 export function rpcOf(kind: RequestKind): Rpc<unknown, unknown> {
   return rpcs[kind] as unknown as Rpc<unknown, unknown>;
 }
@@ -359,7 +359,7 @@ export function encodeWatchRequest(request: WatchRequest): Uint8Array {
   return encodeMessage(watchRpc.request, request);
 }
 
-/** Throws ProtobufError. */
+/** Decodes a watch response. Throws ProtobufError on malformed input. */
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   return decodeMessage(watchRpc.response, bytes);
 }

@@ -93,7 +93,7 @@ function escapeUnits(character: string): string {
     .join('');
 }
 
-// String.fromCharCode takes its bytes as arguments; engines limit how many.
+// The most bytes passed to one `String.fromCharCode` call. JavaScript engines limit the number of arguments.
 const chunkBytes = 8192;
 /**
  * Up to this length, converting eight bytes at a time is faster: 50 instead of 97 ns for 12 bytes, and 290
@@ -124,8 +124,8 @@ export const plainCopies: LongCopies = {
 let longCopies = plainCopies;
 
 /**
- * Installs a faster host-specific implementation with identical results. The portable default copies byte by
- * byte.
+ * Replaces the conversion of long byte strings with a faster, platform-specific one that must give identical
+ * results. The portable default copies byte by byte.
  */
 export function useLongCopies(copies: LongCopies): void {
   longCopies = copies;
@@ -165,7 +165,10 @@ export function writeByteString(text: ByteString, into: Uint8Array, at: number):
   (text.length > shortBytes ? longCopies : plainCopies).write(text, into, at);
 }
 
-/** Below this a loop is as fast as `set`, which needs a view of the bytes. */
+/**
+ * The fewest bytes that are copied with `Uint8Array.set`. For fewer, a loop is as fast, because `set` needs a
+ * subarray.
+ */
 const copiedBySetMin = 64;
 
 /** Copies bytes[start, end) to `into` at offset `at`. The caller must ensure that they fit. */
@@ -183,8 +186,8 @@ export function equalBytes(a: Uint8Array, b: Uint8Array, length = b.length): boo
 }
 
 /**
- * Total order of strings by code unit; for byte strings that is byte order. `localeCompare` depends on the
- * machine.
+ * Compares strings by code unit, which is byte order for byte strings. Use it instead of `localeCompare`,
+ * whose result depends on the machine.
  */
 export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;

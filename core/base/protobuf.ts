@@ -83,7 +83,8 @@ export class ProtobufWriter {
   }
 
   /**
-   * A field of type uint64, or of type int64 (negative numbers as two's complement), that may be above 2^53.
+   * Writes a uint64 or int64 field whose value may exceed 2^53. Negative numbers are written as two's
+   * complement.
    */
   uint64(field: number, value: bigint): void {
     this.rawVarint(field * 8);
@@ -169,8 +170,8 @@ export function varintSize(value: number): number {
 }
 
 /**
- * Walks the fields of one message: `while (reader.next()) switch (reader.field) { ... default: reader.skip();
- * }`
+ * Reads the fields of one protobuf message. Call `next()` to advance to a field and check its number in
+ * `field`. Then read the value, or `skip()` it.
  */
 export class ProtobufReader {
   private readonly buffer: Uint8Array;
@@ -190,7 +191,7 @@ export class ProtobufReader {
     const tag = this.rawVarint();
     this.field = Math.floor(tag / 8);
     this.wireType = tag & 7;
-    if (this.field === 0) throw new ProtobufError(`field 0 at byte ${this.at}`);
+    if (this.field === 0) throw new ProtobufError(`invalid field number 0 at byte ${this.at}`);
     return true;
   }
 
@@ -345,7 +346,7 @@ export class ProtobufReader {
     throw new ProtobufError(`varint longer than ten bytes at byte ${this.at}`);
   }
 
-  /** Any number but 0 is true. */
+  /** Reads a bool. Any number other than 0 is true. */
   bool(): boolean {
     return this.uintClamped() !== 0;
   }

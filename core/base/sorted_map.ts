@@ -2,14 +2,15 @@ import * as sortedBTree from 'sorted-btree';
 import type BTreeType from 'sorted-btree';
 import { compareStrings } from './bytes.ts';
 
-// The package is CommonJS: Node puts its class one `default` deeper than bundlers do.
+// sorted-btree is a CommonJS package. Its class is at `default.default` in Node, but at `default` in
+// bundlers.
 type Constructor = new <K, V>(entries: undefined, compare: (a: K, b: K) => number) => BTreeType.default<K, V>;
 const namespace = sortedBTree as unknown as { default: Constructor | { default: Constructor } };
 const BTree = typeof namespace.default === 'function' ? namespace.default : namespace.default.default;
 
 /**
- * A map whose iteration order is its keys' byte order, whatever the order of insertion: safe for state and
- * digests.
+ * A map that iterates in the byte order of its keys, regardless of insertion order. State kept in it
+ * therefore hashes and replays deterministically.
  */
 export class SortedMap<Key extends string, Value> {
   private readonly tree = new BTree<Key, Value>(undefined, compareStrings);

@@ -43,14 +43,14 @@ import type { Random } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { WatchEvent, WatchCreateRequest } from '../store/watch/messages.ts';
 
-/** The operations available to scripts and recipes. Keys and values are byte strings: see `keys.ts`. */
+/**
+ * An etcd client for generator-based scripts and for recipes such as locks and elections. Keys and values are
+ * byte strings: see `keys.ts`.
+ */
 export interface EtcdClient {
   /** This client's random source, for scripts' choices and backoff. */
   readonly random: Random;
-  /**
-   * The injected bugs that are enabled in recipes using this client.
-   * @internal
-   */
+  /** The injected bugs that are enabled. The recipes (locks, elections and so on) check them.⏎@internal */
   readonly bugs: BugSwitches;
 
   /** Sends any API request. A write that may have been applied is never retried. */
@@ -73,8 +73,8 @@ export interface EtcdClient {
   compact(revision: number, physical?: boolean): Task<Outcome<CompactionResponse>>;
 
   /**
-   * Makes the member at `endpoint` release its database's free space. The member serves nothing meanwhile.
-   * The data is unchanged.
+   * Makes the member at `endpoint` release its database's free space. The member serves no requests while it
+   * does so. The stored data does not change.
    */
   defragment(endpoint: NodeId, options?: Omit<CallOptions, 'endpoint'>): Task<Outcome<DefragmentResponse>>;
 
@@ -108,15 +108,18 @@ export interface EtcdClient {
 
 /** The options that every request accepts. */
 export interface CallOptions {
-  /** Send only to this member, without failover. By default the balancer chooses. */
+  /**
+   * Sends the request only to this member, without failover. By default the client's load balancer chooses a
+   * member.
+   */
   readonly endpoint?: NodeId;
   /** Timeout for the whole call, including retries. Defaults to the client's timeout. */
   readonly timeoutMs?: number;
 }
 
 /**
- * Reads are linearizable by default. With `serializable`, one member serves the read locally, and it may be
- * stale.
+ * Options of `get`: the other fields of a RangeRequest. Reads are linearizable by default. With
+ * `serializable`, one member serves the read from its local state, which may be stale.
  */
 export type GetOptions = Omit<RangeRequest, 'key'> & CallOptions;
 /** Options of `put`: the other fields of a PutRequest, such as `lease`. */
@@ -142,7 +145,9 @@ export type Outcome<Response = SuccessResponse> =
   | { readonly status: 'fail'; readonly message: string; readonly error: ErrorResponse | null }
   | { readonly status: 'unknown'; readonly message: string; readonly error: ErrorResponse | null };
 
-/** With `fragment`, members may split large responses. The client reassembles them. */
+/**
+ * Options of `watch`. With `fragment`, the server may split a large response, and the client reassembles it.
+ */
 export interface WatchOptions extends Omit<WatchCreateRequest, 'watch_id'> {
   /** If true, the script gets one `created` update when the watch is first established. */
   readonly created_notify?: boolean;
@@ -174,7 +179,10 @@ export type WatchUpdate =
    * `created_notify`.
    */
   | { readonly kind: 'created'; readonly revision: number }
-  /** The next events were compacted. A new watch can start at `compactRevision`, but may miss events. */
+  /**
+   * The next events were discarded by a compaction. A new watch can start at `compactRevision`, but it misses
+   * the discarded events.
+   */
   | { readonly kind: 'compacted'; readonly compactRevision: number }
   | { readonly kind: 'canceled'; readonly reason: string };
 
@@ -184,7 +192,9 @@ export interface LeaseKeeper {
   readonly lease: LeaseId;
   /** Returns the current state. */
   state(): Task<KeeperState>;
-  /** Waits until the lease is lost or the keeper is stopped. Returns null on timeout. */
+  /**
+   * Waits until the lease is lost or `stop` is called, and returns the final state. Returns null on timeout.
+   */
   lost(timeoutMs: number): Task<KeeperState | null>;
   /** Stops renewing. The lease then expires after its TTL, unless it is revoked first. */
   stop(): Task;
@@ -197,8 +207,8 @@ export type KeeperState =
    */
   | { readonly kind: 'kept'; readonly untilNs: number }
   /**
-   * `expired`: a member reported that the lease does not exist. `silent`: no renewal succeeded for a whole
-   * TTL.
+   * The lease is lost. The reason is `expired` if a member reported that the lease does not exist, or
+   * `silent` if no renewal succeeded for a whole TTL.
    */
   | { readonly kind: 'lost'; readonly reason: 'expired' | 'silent' }
   | { readonly kind: 'stopped' };
@@ -234,11 +244,14 @@ export type ClientEffect =
   /** Result: undefined, immediately. */
   | { readonly kind: 'keeperStop'; readonly keeper: KeeperId };
 
-/** Identifies a watch, or a lease keeper, within one client. */
+/** Identifies a watch within one client. `KeeperId` does the same for a `LeaseKeeper`. */
 export type WatchId = number;
 export type KeeperId = number;
 
-/** A client's script, or a part of one: `const got = yield* client.get(key)`. */
+/**
+ * A generator that performs client operations and returns `Result`. Run it with `yield*`, as in `const got =
+ * yield* client.get(key)`.
+ */
 export type Task<Result = void> = Generator<ClientEffect, Result, unknown>;
 
 /** Yields one effect and returns its result, whose type is documented on the `ClientEffect` variant. */

@@ -269,12 +269,18 @@ export function isReadOnly(request: ClientRequest): boolean {
   }
 }
 
-/** Whether the request is safe to repeat. That includes Authenticate, because a lost token is never used. */
+/**
+ * Whether the request is safe to send twice. Authenticate is, because the token in a lost response is simply
+ * never used.
+ */
 function isRepeatable(request: ClientRequest): boolean {
   return isReadOnly(request) || request.kind === 'lease_keep_alive' || request.kind === 'authenticate';
 }
 
-/** `elsewhere`: retry on another member. `signIn`: retry with a new token. */
+/**
+ * What to do after an error response: give up, retry on another member (`elsewhere`), or retry with a new
+ * auth token (`signIn`).
+ */
 type RetryAction = 'giveUp' | 'elsewhere' | 'signIn';
 
 const tokenErrors = new Set(
@@ -396,7 +402,10 @@ export type CallId = number;
 /** Identifies a suspended script's pending effect. */
 export type WaitId = number;
 
-/** The origin of a call: a script, a lease keeper, or the client's own token renewal. */
+/**
+ * The origin of a call: a script, the background renewal of a lease (`keeper`), or the client itself when it
+ * renews its auth token.
+ */
 export type Caller =
   | { readonly kind: 'script' }
   | { readonly kind: 'keeper'; readonly keeper: KeeperId }
@@ -411,8 +420,8 @@ export interface ClientPorts {
   /** Used only for retry jitter. */
   readonly random: Random;
   /**
-   * Sends one attempt. The host then calls `onResponse(attempt, ...)`, or `onRefused(attempt)` if the
-   * endpoint was unreachable.
+   * Sends one attempt of a request. The implementation must later call `Client.onResponse(attempt, ...)`, or
+   * `Client.onRefused(attempt)` if the endpoint was unreachable.
    */
   send(
     to: NodeId,
@@ -421,7 +430,10 @@ export interface ClientPorts {
     token: ByteString | undefined,
     call: CallId,
   ): void;
-  /** Opens a watch stream. The member may send `window` responses before the first `takeStream`. */
+  /**
+   * Opens a watch stream. The member may send up to `window` responses before the client acknowledges any
+   * with `takeStream`.
+   */
   openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId;
   sendStream(stream: StreamId, request: WatchRequest): void;
   /** Acknowledges `count` more responses, which reopens the flow control window. */
@@ -433,13 +445,16 @@ export interface ClientPorts {
 
 /** Callbacks for recording a client's history. */
 export interface ClientObserver {
-  /** Before the first attempt is sent. */
+  /** Called when a call begins, before its first attempt is sent. */
   onInvoke(call: CallId, request: ClientRequest, by: Caller, options: CallOptions): void;
   onReturn(call: CallId, outcome: Outcome): void;
   onWatch(watch: WatchId, options: WatchOptions): void;
   /** A watch was recreated on a new stream, starting at `revision`; 0 means from now on. */
   onWatchResumed(watch: WatchId, revision: number): void;
-  /** Called with complete responses, after reassembly. Not called for the `created` of a resumed watch. */
+  /**
+   * Called for each complete watch response, after fragments are reassembled. It is not called for the
+   * `created` response of a resumed watch.
+   */
   onWatchResponse(watch: WatchId, response: WatchResponse): void;
   onWatchCanceled(watch: WatchId): void;
 }

@@ -1,7 +1,8 @@
 /**
- * An etcd client, as a synchronous state machine that runs any number of concurrent operations for scripts.
- * Its inputs are effects, responses and timers, and its output goes through the ports. It delegates to calls
- * (calls.ts), watches (watches.ts) and lease keepers (keepers.ts).
+ * An etcd client, written as a synchronous state machine that runs any number of concurrent operations. Its
+ * inputs are the effects that scripts yield (api.ts), responses and timers. Its output goes through
+ * `ClientPorts`. The work is split into requests (calls.ts), watches (watches.ts) and lease renewals
+ * (keepers.ts).
  */
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchResponse } from '../api/watch.ts';
@@ -52,7 +53,7 @@ export class Client {
   private readonly calls: Calls;
   private readonly watches: Watches;
   private readonly keepers: Keepers;
-  /** Maps each script's pending call to its wait id. */
+  /** Maps each pending call that a script made to the id with which that script is resumed. */
   private readonly waits = new Map<CallId, WaitId>();
   private nextWait = 1;
 

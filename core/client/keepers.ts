@@ -69,7 +69,7 @@ export class Keepers {
     return this.keepers.get(id)?.state ?? { kind: 'stopped' };
   }
 
-  /** The time until which the lease is known to be alive, or -Infinity if no active keeper renews it. */
+  /** The time until which the lease is known to be alive, or -Infinity if this client is not renewing it. */
   keptUntilNs(lease: LeaseId): number {
     const known = [...this.keepers.values()].filter((keeper) => keeper.lease === lease);
     return known.reduce(
@@ -79,8 +79,9 @@ export class Keepers {
   }
 
   /**
-   * Returns the state if the keeper has ended. Otherwise returns null, and later resumes `wait` with the
-   * final state, or with null on timeout.
+   * Waits for the renewal of a lease to end. If the lease is already lost or its renewal was stopped, returns
+   * that state. Otherwise returns null, and later resumes `wait` with the final state, or with null on
+   * timeout.
    */
   lost(id: KeeperId, timeoutNs: number, wait: WaitId): KeeperState | null {
     const keeper = this.keepers.get(id);

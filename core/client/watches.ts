@@ -163,8 +163,8 @@ export class Watches {
   }
 
   /**
-   * Called when a token renewal ends. Reopens the stream if a watch was denied, because a stream keeps its
-   * original token.
+   * Called when a renewal of the auth token ends. If a watch was denied permission, reopens the stream,
+   * because a stream keeps using the token that it was opened with.
    */
   onRenewed(): void {
     if (this.stream === null || !this.live().some(({ renewedToken }) => renewedToken)) return;
@@ -190,8 +190,8 @@ export class Watches {
   }
 
   /**
-   * Create responses arrive in request order. That order identifies the watch, because a rejection has no
-   * watch id.
+   * Handles the response to a create request. These responses arrive in request order, which is how the watch
+   * is identified: a rejection carries no watch id.
    */
   private onCreated(stream: Stream, response: WatchResponse): void {
     const watch = this.watches.get(stream.creating.shift() ?? noWatchId);
@@ -206,7 +206,10 @@ export class Watches {
     this.wake(watch);
   }
 
-  /** etcd 3.4 reports an unknown token as permission denied, so retry once with a new token. */
+  /**
+   * Renews the auth token if a watch was rejected with "permission denied", which is how etcd 3.4 reports an
+   * unknown token. Returns true if the watch will be retried, which happens only once.
+   */
   private triesNewToken(watch: Watch, { cancel_reason: reason }: WatchResponse): boolean {
     const { signIn, renewToken } = this.parts;
     const denied = reason.endsWith(fromText(errors.permissionDenied.message));

@@ -27,21 +27,27 @@ export interface Config {
   readonly storage: Storage;
   /** The last index applied before a restart. Entries up to it are not delivered again. Default 0. */
   readonly appliedIndex?: number;
-  /** Drives the disk and the state machine through messages instead of `advance`. Default false. */
+  /**
+   * If true, the node requests disk writes and applies through local messages, and the caller does not use
+   * `advance`. Default false.
+   */
   readonly asyncStorageWrites?: boolean;
   /** Bytes of entries in one append; 0 sends one entry at a time. Default 1 MiB. */
   readonly messageBytesMax?: number;
   /** Maximum bytes of committed entries being applied at a time. Default: messageBytesMax. */
   readonly committedBytesPerReadyMax?: number;
-  /** The leader drops proposals above this many payload bytes appended but not applied. Default: no limit. */
+  /**
+   * The leader drops new proposals while its appended but unapplied entries exceed this many payload bytes.
+   * Default: no limit.
+   */
   readonly uncommittedBytesMax?: number;
   /** Maximum unacknowledged appends per follower. Default 512. */
   readonly inflightMessagesMax?: number;
   /** Maximum bytes of unacknowledged appends per follower, at least messageBytesMax. Default: no limit. */
   readonly inflightBytesMax?: number;
   /**
-   * The leader steps down after an election timeout without contact to a majority. Followers of a live leader
-   * ignore vote requests.
+   * If true, the leader steps down after an election timeout without contact with a majority, and a follower
+   * with a live leader ignores vote requests.
    */
   readonly checkQuorum?: boolean;
   /** A node runs a pre-vote to check that it could win before it increments its term (Raft thesis, 9.6). */

@@ -64,7 +64,10 @@ import { appendAsLeader, broadcastAppend, sendAppend, sendTimeoutNow } from './r
  */
 const campaignTransfer = fromText('CampaignTransfer');
 
-/** 'transfer' skips the pre-vote, because the leader itself requested the election. */
+/**
+ * The kind of election. 'preElection' is the pre-vote phase. 'transfer' skips the pre-vote, because the
+ * leader itself requested the election.
+ */
 type CampaignKind = 'preElection' | 'election' | 'transfer';
 
 /** Starts a campaign if the node is eligible. Called on an election timeout or on request. */
@@ -86,7 +89,10 @@ export function startCampaign(raft: Raft, kind: CampaignKind): void {
   campaign(raft, kind);
 }
 
-/** A committed conf change alters the set of voters, so campaigning before it is applied would be unsafe. */
+/**
+ * Whether a configuration change is committed but not applied yet. The node must not campaign then, because
+ * its set of voters is out of date.
+ */
 function hasUnappliedConfChange(log: RaftLog): boolean {
   const end = log.committed + 1;
   for (let low = log.applied + 1; low < end;) {

@@ -57,7 +57,10 @@ export class SharedByEntry<Value> {
   }
 }
 
-/** Entries are usually the same object. They are separate copies if messages are serialized. */
+/**
+ * Compares two entries. Simulated members usually share the same object, but they have separate copies if
+ * messages are serialized.
+ */
 function isSameEntry(a: Entry, b: Entry): boolean {
   if (a === b) return true;
   return a.index === b.index && a.term === b.term && a.type === b.type && equalBytes(a.data, b.data);
@@ -67,7 +70,10 @@ function isSameEntry(a: Entry, b: Entry): boolean {
 export interface HardState {
   readonly term: number;
   readonly vote: NodeId;
-  /** Not needed for safety. It lets a restarted node apply entries without waiting for the leader. */
+  /**
+   * The commit index. Persisting it is not needed for safety, but lets a restarted node apply entries without
+   * waiting for the leader.
+   */
   readonly commit: number;
 }
 
@@ -123,9 +129,9 @@ export function isEmptySnapshot(snapshot: Snapshot): boolean {
 }
 
 /**
- * The data of the empty entry that replaces a rejected conf change. It is recognized by the size of its
- * underlying buffer. etcd serializes the type of such an entry although it is the default, so size limits
- * must count two more bytes than for other empty entries.
+ * The data of the empty entry that the leader appends in place of a rejected conf change. etcd serializes
+ * such an entry's type although it is the default, so the entry is two bytes larger than other empty entries.
+ * `isTypeWritten` recognizes this empty array by its one-byte backing buffer.
  */
 export const voidedData = new Uint8Array(new ArrayBuffer(1), 0, 0);
 

@@ -61,9 +61,9 @@ interface Unstable {
 }
 
 /**
- * Raft's read-only view of the stable log. The driver appends the entries of each `Ready` and compacts at its
- * own pace. Entries from `firstIndex` to `lastIndex` are available. The snapshot covers earlier ones, and the
- * term at `firstIndex - 1` is still known.
+ * Raft's read-only view of the persisted log. The application appends the entries of each `Ready` to it and
+ * decides when to compact. Entries from `firstIndex` to `lastIndex` are available. The snapshot covers
+ * earlier entries, but the term at `firstIndex - 1` is still known.
  */
 export interface Storage {
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
@@ -153,8 +153,9 @@ export function isUpToDate(log: RaftLog, term: number, index: number): boolean {
 }
 
 /**
- * Returns the largest index <= `index` whose term is <= `term`. The two logs cannot match above it. A
- * compacted index might match, so it is returned with term 0.
+ * Returns the largest index <= `index` whose term is <= `term`. This log cannot match the other node's log
+ * above that index. If the search reaches a compacted index, that index is returned with term 0, because it
+ * might match.
  */
 export function findConflictByTerm(
   log: RaftLog,
@@ -176,14 +177,18 @@ export function isEntries(result: readonly Entry[] | RaftError): result is reado
 }
 
 /**
- * Entries from `low` to the end of the log, at least one and as many as fit; compactedError if they are gone.
+ * Returns the entries from `low` onward: as many as fit into `bytesMax`, but at least one. Returns
+ * compactedError if `low` has been compacted.
  */
 export function entriesFrom(log: RaftLog, low: number, bytesMax: number): readonly Entry[] | RaftError {
   const end = lastIndex(log) + 1;
   return low >= end ? noEntries : readEntries(log, low, end, bytesMax);
 }
 
-/** Entries [low, high) across the stable part and the unstable tail, at least one and as many as fit. */
+/**
+ * Returns entries [low, high) from storage and the unstable tail: as many as fit into `bytesMax`, but at
+ * least one.
+ */
 export function readEntries(
   log: RaftLog,
   low: number,
@@ -230,7 +235,10 @@ function unstableTerm(unstable: Unstable, index: number): number {
 
 // --- appending
 
-/** Appends after what is committed, replacing what the entries overlap. Returns the new last index. */
+/**
+ * Appends entries, replacing any existing entries from the first new index onward. Committed entries must not
+ * be replaced. Returns the new last index.
+ */
 export function appendToLog(log: RaftLog, entries: readonly Entry[]): number {
   const head = entries[0];
   if (head === undefined) return lastIndex(log);
@@ -407,7 +415,10 @@ export function hasEntriesToApply(log: RaftLog, allowUnstable: boolean): boolean
   return appliableUpTo(log, allowUnstable) > log.applying;
 }
 
-/** The next committed entries, bounded in bytes together with those that are already being applied. */
+/**
+ * Returns the next committed entries to apply. Together with the entries already being applied, they are
+ * limited to `applyingBytesMax`.
+ */
 export function entriesToApply(log: RaftLog, allowUnstable: boolean): readonly Entry[] {
   // A snapshot must be applied before any entry that follows it.
   if (log.applyingPaused || log.unstable.snapshot !== null) return noEntries;
@@ -431,7 +442,8 @@ export function acceptApplying(log: RaftLog, index: number, bytes: number, allow
   if (index > log.committed) fail(`applying(${index}) is out of range [committed(${log.committed})]`);
   log.applying = index;
   log.applyingBytes += bytes;
-  // If appliable entries remain, the next one would have exceeded the limit, so pause as well.
+  // Also pause if some committed entries were held back, because that means that the next one did not fit
+  // within the byte limit.
   log.applyingPaused = log.applyingBytes >= log.applyingBytesMax || index < appliableUpTo(log, allowUnstable);
 }
 
@@ -570,7 +582,8 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Appends entries with consecutive indexes; what they overlap is replaced, what is compacted is skipped.
+   * Appends entries with consecutive indexes. Replaces existing entries from the first new index onward, and
+   * skips new entries whose index is already compacted.
    */
   append(entries: readonly Entry[]): void {
     const head = entries[0];

@@ -75,11 +75,11 @@ export function restoreMembership(state: ConfState, limits: ProgressLimits): Mem
 
 // --- conf change types
 
-/** The numbers are raftpb's. */
+/** The kinds of membership change, numbered as in etcd's raftpb. */
 export const ConfChangeType = { addNode: 0, removeNode: 1, updateNode: 2, addLearnerNode: 3 } as const;
 export type ConfChangeType = (typeof ConfChangeType)[keyof typeof ConfChangeType];
 
-/** How a change goes through a joint configuration; raftpb's numbers. */
+/** Whether and how a change uses a joint configuration, numbered as in etcd's raftpb. */
 export const ConfChangeTransition = {
   /** Uses a simple change if possible, otherwise behaves like `jointImplicit`. */
   auto: 0,
@@ -103,7 +103,10 @@ export interface ConfChange {
   readonly context: Uint8Array;
 }
 
-/** Any number of changes at once. Without changes it leaves a joint configuration. */
+/**
+ * A V2 conf change: any number of changes applied together. An empty list means "leave the joint
+ * configuration".
+ */
 export interface ConfChangeV2 {
   readonly transition: ConfChangeTransition;
   readonly changes: readonly ConfChangeSingle[];
@@ -168,8 +171,8 @@ export function jointEntry(change: ConfChangeV2): JointEntry {
 export type ChangeResult = Membership | string;
 
 /**
- * One change outside of a joint configuration. Old and new majorities overlap only if at most one voter
- * changes.
+ * Applies changes directly, without a joint configuration. At most one voter may change, because only then do
+ * the old and new majorities always overlap.
  */
 export function changeSimply(
   current: Membership,
@@ -374,7 +377,7 @@ function list(ids: readonly NodeId[]): string {
   return `(${ids.join(' ')})`;
 }
 
-/** As etcd prints it: voters=(1 2)&&(1) learners=(3) learners_next=(4) autoleave. */
+/** Formats a configuration as etcd does: `voters=(1 2)&&(1) learners=(3) learners_next=(4) autoleave`. */
 export function describeConfiguration(config: Configuration): string {
   let out = `voters=${list(config.voters)}`;
   if (isJoint(config)) out += `&&${list(config.outgoing)}`;

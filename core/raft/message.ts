@@ -10,7 +10,7 @@ import { type NodeId, noNode } from '../base/ids.ts';
 import type { Entry, HardState, Snapshot } from './entry.ts';
 import { messageTypeNames } from './message_names.ts';
 
-/** The numbers are raftpb's, so that messages can go over the wire to a real etcd. */
+/** The message types, numbered as in etcd's raftpb so that messages can be exchanged with a real etcd. */
 export const MessageType = {
   hup: 0,
   beat: 1,
@@ -72,11 +72,14 @@ interface PlainMessage extends Addressed {
 
 export interface PropMessage extends Addressed {
   readonly type: typeof MessageType.prop;
-  /** Term and index are 0 until the leader appends them. */
+  /** The proposed entries. Their term and index are 0 until the leader appends them. */
   readonly entries: readonly Entry[];
 }
 
-/** Entries that follow (logTerm, index). Without entries it is a probe or it carries the commit index. */
+/**
+ * AppendEntries (MsgApp). The entries follow the entry at `index`, whose term is `logTerm`. A message without
+ * entries probes the follower's log or updates its commit index.
+ */
 export interface AppMessage extends Addressed {
   readonly type: typeof MessageType.app;
   readonly logTerm: number;
@@ -89,7 +92,10 @@ export interface AppRespMessage extends Addressed {
   readonly type: typeof MessageType.appResp;
   /** With `reject`, the follower's term at `rejectHint`; else 0. */
   readonly logTerm: number;
-  /** The last index known to match, or the one that was rejected. */
+  /**
+   * On success, the last index that matches the leader's log. On rejection, the `index` of the rejected
+   * MsgApp.
+   */
   readonly index: number;
   readonly reject: boolean;
   readonly rejectHint: number;
@@ -99,7 +105,10 @@ export interface VoteMessage extends Addressed {
   readonly type: typeof MessageType.vote | typeof MessageType.preVote;
   readonly logTerm: number;
   readonly index: number;
-  /** `campaignTransfer` overrides the voters' lease. */
+  /**
+   * `campaignTransfer` during a leadership transfer, otherwise empty. It tells voters to consider the request
+   * even though they have a live leader.
+   */
   readonly context: ByteString;
 }
 
@@ -443,8 +452,8 @@ export function messageCommit(message: Message): number {
 }
 
 /**
- * Returns the log entries. A read's context is encoded as an entry on the wire, but `messageContext` returns
- * it.
+ * Returns the message's log entries. ReadIndex messages have none here: etcd encodes their context as an
+ * entry on the wire, but it is available from `messageContext`.
  */
 export function messageEntries(message: Message): readonly Entry[] {
   switch (message.type) {

@@ -268,7 +268,7 @@ export interface Status {
   readonly role: RoleName;
   /** The current leader, or 0 if unknown. */
   readonly leader: NodeId;
-  /** 0 outside of a leadership transfer. */
+  /** The target of the leadership transfer in progress, or 0. */
   readonly transferee: NodeId;
   readonly commitIndex: number;
   readonly appliedIndex: number;

@@ -25,7 +25,10 @@ export interface Progress {
   match: number;
   /** The next index to send. */
   next: number;
-  /** The highest commit index that was sent in a message that is consistent with the log below `next`. */
+  /**
+   * The highest commit index that the messages sent so far allow the follower to reach. It avoids sending
+   * redundant commit updates.
+   */
   sentCommit: number;
   state: ProgressState;
   /** The index of the snapshot being sent in state 'snapshot', otherwise 0. */
@@ -231,7 +234,7 @@ export function freeUpTo(inflights: Inflights, index: number): void {
 
 const stateNames = { probe: 'StateProbe', replicate: 'StateReplicate', snapshot: 'StateSnapshot' } as const;
 
-/** As etcd prints it in logs and in the status. */
+/** Formats a follower's progress as etcd does in its logs and status. */
 export function describeProgress(progress: Progress): string {
   let out = `${stateNames[progress.state]} match=${progress.match} next=${progress.next}`;
   if (progress.isLearner) out += ' learner';

@@ -448,7 +448,7 @@ function readEndpointId(reader: ProtobufReader, ids: Ids): NodeId {
 function readContextOf(raw: RawMessage): ByteString {
   const entry = raw.entries[0];
   if (raw.entries.length !== 1 || entry === undefined) {
-    throw new ProtobufError(`a read carries one entry, found ${raw.entries.length}`);
+    throw new ProtobufError(`expected a ReadIndex message to carry one entry, found ${raw.entries.length}`);
   }
   return fromBytes(entry.data);
 }

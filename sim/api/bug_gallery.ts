@@ -123,7 +123,7 @@ function table(entries: readonly GalleryEntry[]): string {
 function bugSection({ bug, finding }: GalleryEntry): string {
   const head = `## ${bug.id}
 
-${bug.code === null ? '' : `**${bug.code}** `}**${bug.title}.** ${bug.source}; versions: ${bug.versions}.
+${bug.code === null ? '' : `**${bug.code}** `}**${bug.title}.** Source: ${bug.source}. Affected: ${bug.versions}.
 
 ${bug.cause}
 

@@ -53,7 +53,7 @@ export function timelinePage(trace: Uint8Array): string | null {
   if (!existsSync(standalonePage)) return null;
   const page = readFileSync(standalonePage, 'utf8');
   const parts = page.split(tracePlaceholder);
-  if (parts.length !== 2) throw new Error(`${standalonePage}: expected ${tracePlaceholder} once`);
+  if (parts.length !== 2) throw new Error(`${standalonePage}: expected the placeholder ${tracePlaceholder} to occur exactly once`);
   return parts.join(Buffer.from(trace).toString('base64'));
 }
 

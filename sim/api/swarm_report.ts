@@ -58,7 +58,7 @@ export function collect(
         const known = sources[name];
         if (known !== undefined && known.crc32c !== source.crc32c) {
           throw new UsageError(
-            `${path}: the file of ${name} differs from the one in earlier results (crc32c ${source.crc32c}, not ${known.crc32c}).`,
+            `${path}: the scenario file of ${name} has changed since the earlier results (crc32c ${source.crc32c}, not ${known.crc32c}).`,
           );
         }
         sources[name] = source;
@@ -67,7 +67,7 @@ export function collect(
   }
   if (builds.size > 1) {
     const each = [...builds].map(([build, path]) => `${build} (${path})`).join(', ');
-    throw new UsageError(`expected the results of one build, found those of ${each}.`);
+    throw new UsageError(`expected all results to come from one build of detcd, but they come from ${each}.`);
   }
   const counted = tally(files.flatMap(({ results }) => results));
   return {

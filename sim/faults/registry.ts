@@ -131,7 +131,7 @@ export class FaultRegistry {
       const given = target === 'member' && number > 0 ? (lanes[number]?.name ?? number) : number;
       const listed = choices.map((lane) => `${lane.id} (${lane.name})`).join(', ');
       throw new UsageError(
-        `${subject}: \`${name}\` names ${given}, which is not ${what}: ${listed === '' ? 'there is none' : `use ${listed}`}.`,
+        `${subject}: \`${name}\` is ${given}, which is not ${what}: ${listed === '' ? 'there is none' : `use ${listed}`}.`,
       );
     }
     return known;

@@ -199,7 +199,7 @@ export class ProcessHost {
     const [target = 0, ...others] = typeof to === 'string' ? world.dns.resolve(to) : [to];
     const receiver = world.endpoints[target];
     if (!(receiver instanceof ProcessMachine) || others.length > 0)
-      throw new ProgramError(`send: ${to} is not one machine that receives datagrams`);
+      throw new ProgramError(`send: expected the name or number of a single machine that can receive datagrams, got ${to}`);
     const payload = copyData(message);
     sendMessage(world, machine, receiver, payload, description, (event) => {
       // A copy for each delivery, because the same datagram may arrive twice.
@@ -229,7 +229,7 @@ export class ProcessHost {
     const role = roleNames.indexOf(status.role);
     if (role < 0)
       throw new ProgramError(
-        `expected a role of ${roleNames.join(', ')}, got ${String(status.role as unknown)}`,
+        `expected the role in a status to be one of ${roleNames.join(', ')}, got ${String(status.role as unknown)}`,
       );
     const { machine, status: before, world } = this;
     if (status.role === 'leader' && before.role !== 'leader') world.counts.elections++;

@@ -156,7 +156,7 @@ export class VirtualNetwork {
 
   private link(from: number, to: number): Link {
     if (!(from > 0 && to > 0 && from <= this.endpoints && to <= this.endpoints))
-      throw new AssertionError(`no link ${from} -> ${to}`);
+      throw new AssertionError(`there is no network link from machine ${from} to machine ${to}`);
     const slot = from * (this.endpoints + 1) + to;
     let link = this.links[slot];
     if (link === undefined) {

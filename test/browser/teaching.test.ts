@@ -45,7 +45,7 @@ describePage('teaching features', (stage) => {
     );
     const [notes] = await Promise.all([
       page.waitForEvent('popup'),
-      page.getByRole('button', { name: /^Notes/ }).click(),
+      page.getByRole('button', { name: /^Speaker notes/ }).click(),
     ]);
     expect(await notes.locator('mark').textContent()).toMatch(/^[ABC]: All are 3$/);
     expect(await page.locator('.lesson-answer').count()).toBe(0);

@@ -33,7 +33,7 @@ describe('detcd fork with calls', () => {
     const refused = (request: string): string =>
       detcdHere('fork', trace, '--at', '2s', '--inject', request).err;
     expect(refused(put.replace('"client":1', '"client":9'))).toContain(
-      '(call): `client` names 9, which is not a client of this run',
+      '(call): `client` is 9, which is not a client of this run',
     );
     expect(refused(put.replace('"a"', '""'))).toContain(
       '`request.key` to be a string of 1 to 1024 characters',

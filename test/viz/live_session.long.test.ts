@@ -81,7 +81,7 @@ describe('a live run', () => {
     session.advance(500 * ms);
     expect(session.act([{ kind: 'diskRelease', member: 1 }]).done).toBe(0);
     expect(() => session.act([{ kind: 'pause', member: 7 }])).toThrow(
-      /`member` names 7, which is not a machine/,
+      /`member` is 7, which is not a machine/,
     );
     expect(session.advance(9000 * ms).over).toBe(true);
   });

@@ -41,7 +41,7 @@ describe('a live run', () => {
     const put = { kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: '1' } } as const;
     expect(live.act([put]).done).toBe(1);
     expect(live.advance(4e9).info.summary.operations.ok).toBe(1);
-    expect(() => live.act([{ ...put, client: 3 }])).toThrow('`client` names 3, which is not a client');
+    expect(() => live.act([{ ...put, client: 3 }])).toThrow('`client` is 3, which is not a client');
     const { info } = live.finish();
     expect(info.verdict.passed).toBe(true);
     expect(info.faultSchedule).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);

@@ -137,7 +137,7 @@ describe('a link to a run', () => {
     const packed = await pack({ faultSchedule: [{ atNs: 5, kind: 'pause', member: 9 }] });
     const { faultSchedule } = await unpack(packed);
     expect(() => requestOf({ scenario: 'calm-days', seed: '1', options: {}, faultSchedule })).toThrow(
-      /`member` names 9, which is not a machine/,
+      /`member` is 9, which is not a machine/,
     );
   });
 

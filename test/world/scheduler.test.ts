@@ -57,7 +57,7 @@ describe('scheduler', () => {
     const scheduler = new Scheduler();
     scheduler.schedule(10, 1, 0, 0, 0, null);
     scheduler.next();
-    expect(() => scheduler.schedule(9, 1, 0, 0, 0, null)).toThrow('event at 9 ns, now is 10 ns');
+    expect(() => scheduler.schedule(9, 1, 0, 0, 0, null)).toThrow('event at 9 ns: the current time is 10 ns');
     expect(() => scheduler.schedule(10.5, 1, 0, 0, 0, null)).toThrow('10.5');
   });
 });

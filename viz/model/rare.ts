@@ -100,7 +100,7 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.send:
       return messages.groups[messages.rowOfEvent[event] as number] === Group.vote ? 'vote' : 'snapshot';
     default:
-      throw new Error(`event kind ${trace.kinds[event]} is not a rare event`);
+      throw new Error(`event kind ${trace.kinds[event]} is not one of the infrequent kinds that the viewer indexes`);
   }
 }
 

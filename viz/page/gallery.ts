@@ -170,7 +170,7 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
     ...part(t`Guarantee`, h('p', {}, exhibit.guarantee)),
     ...part(t`The bug`, h('p', {}, exhibit.cause)),
     ...part(
-      t`Faults and events`,
+      t`Fault schedule`,
       h('ol', {}, ...(exhibit.script?.schedule ?? []).map((step) => h('li', {}, step))),
     ),
     ...part(

@@ -96,7 +96,7 @@ function prepare(): void {
 }
 
 function opened(): LiveSession {
-  if (live === null) throw new MessageError(msg('viewer/no-live-run', 'there is no live run'));
+  if (live === null) throw new MessageError(msg('viewer/no-live-run', 'internal error: the worker got a request for a live run, but none has been started'));
   return live;
 }
 

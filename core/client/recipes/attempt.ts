@@ -10,7 +10,10 @@ export type RecipeResult<Value> = { readonly status: 'ok'; readonly value: Value
 export type RecipeFailure =
   /** The deadline passed. */
   | { readonly status: 'timeout' }
-  /** The session or its ownership has ended. Another client may now hold what it owned. */
+  /**
+   * The session's lease has ended, or the session no longer owns the lock or leadership. Another client may
+   * own it now.
+   */
   | { readonly status: 'lost' }
   /** `fail`: definitely nothing changed. `unknown`: the change may have been applied, or may still be. */
   | { readonly status: 'fail' | 'unknown'; readonly message: string };
@@ -21,7 +24,10 @@ export function done<Value>(value: Value): RecipeResult<Value> {
 
 /** Base delay before retrying a transient failure. Up to the same amount is added as jitter. */
 const retryPauseMs = 50;
-/** Delay before a follower recipe retries after a permanent error such as permission denied. */
+/**
+ * How long a recipe that tracks changes (`Follower`, `LeaderObserver`) waits before it retries after a
+ * permanent error, such as permission denied.
+ */
 export const refusedPauseMs = 500;
 
 /** The deadline `timeoutMs` from now, in nanoseconds on the client's clock. */

@@ -29,8 +29,8 @@ export class Barrier {
   }
 
   /**
-   * Holds the barrier. The value is false if it was already held. After an unknown outcome, the hold may
-   * still take effect later.
+   * Raises the barrier, so that `wait` blocks. The result's value is false if it was already held. If the
+   * outcome is unknown, the request may still take effect later.
    */
   *hold(): Task<RecipeResult<boolean>> {
     const { client, key } = this;
@@ -42,7 +42,7 @@ export class Barrier {
     return held.status === 'ok' ? done(held.response.succeeded) : failure(held);
   }
 
-  /** Releases the barrier, whichever client holds it. The value is false if it was not held. */
+  /** Releases the barrier, whichever client holds it. The result's value is false if it was not held. */
   *release(timeoutMs: number): Task<RecipeResult<boolean>> {
     const { client, key } = this;
     const untilNs = yield* deadlineNs(client, timeoutMs);
@@ -50,7 +50,8 @@ export class Barrier {
     if (got.status !== 'ok') return failure(got);
     const [held] = got.response.kvs;
     if (held === undefined) return done(false);
-    // Delete only this hold. A delayed request must not release a later one.
+    // Delete the key only if it is unchanged. Otherwise a delayed request could release a barrier that was
+    // held again later.
     const { mod_revision } = held;
     const deleted = yield* retryUntil(client, untilNs, () =>
       client.txn({
@@ -140,8 +141,8 @@ export class DoubleBarrier {
   }
 
   /**
-   * Waits until `enough` holds. Every participant rechecks on every change, because the last to arrive may
-   * crash before it writes the ready key.
+   * Waits until `enough` returns true for the barrier's state. Every participant rechecks on every change,
+   * because the last one to arrive may crash before it writes the ready key.
    */
   private *until(
     untilNs: number,
@@ -179,7 +180,10 @@ export class DoubleBarrier {
     ];
   }
 
-  /** Writes the ready key, for participants that check only after others have left. */
+  /**
+   * Writes the ready key, which records that everyone has entered. A slow participant needs it, because
+   * others may have left by the time it counts them.
+   */
   private *markReady({ ready, waiting }: BarrierState, untilNs: number): Task<RecipeResult<null>> {
     const { client } = this.session;
     if (ready || waiting === 0) return done(null);

@@ -1,6 +1,7 @@
 /**
- * Leader election. Candidates queue up as for a lock (lock.ts), and the first is the leader. The value of its
- * key is the value that it proclaims. Observers see leaders in token order.
+ * Leader election. Candidates join a queue, as for a lock (lock.ts), and the first candidate is the leader.
+ * The leader publishes ("proclaims") a value by writing it to its key. Observers see successive leaders in
+ * the order of their fencing tokens.
  */
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
@@ -19,13 +20,13 @@ import { joinWaitQueue, leaveWaitQueue, ownedBy, type Ownership, waitForTurn } f
 import type { Session } from './session.ts';
 
 /**
- * Elects one leader at a time, which can proclaim a value.
+ * Elects one leader at a time. The leader can publish a value with `proclaim`.
  *
- * Guaranteed: successive leaders have increasing tokens. There is at most one leader at each store revision.
- * A replaced leader cannot proclaim.
+ * Guaranteed: successive leaders have increasing fencing tokens. There is at most one leader at each store
+ * revision. A replaced leader cannot proclaim.
  *
- * Not guaranteed: that a replaced leader notices immediately (see `Mutex`). It must use the token to fence
- * external work.
+ * Not guaranteed: that a replaced leader notices immediately (see `Mutex`). It must use its token to fence
+ * writes to external resources.
  */
 export class Election {
   /** The session whose lease holds the candidacy. */
@@ -66,7 +67,7 @@ export class Election {
     return put.response.succeeded ? done(put.response.header.revision) : { status: 'lost' };
   }
 
-  /** Gives up leadership. The value is false if it was already lost. */
+  /** Gives up leadership. The result's value is false if leadership was already lost. */
   resign(leadership: Ownership, timeoutMs: number): Task<RecipeResult<boolean>> {
     return leaveWaitQueue(this.session, leadership, timeoutMs);
   }

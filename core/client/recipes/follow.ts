@@ -83,7 +83,7 @@ export class Follower {
     for (const pair of from?.pairs ?? []) this.pairs.set(pair.key, pair);
   }
 
-  /** Returns the next step, or null on timeout. */
+  /** Waits for the next update, applies it to the local copy and returns it. Returns null on timeout. */
   *next(timeoutMs: number): Task<FollowerUpdate | null> {
     const untilNs = yield* deadlineNs(this.client, timeoutMs);
     for (;;) {
@@ -116,7 +116,10 @@ export class Follower {
     return all;
   }
 
-  /** One revision at a time, so that no state shows half of a txn. */
+  /**
+   * Applies the buffered events of the next revision together, so that the local copy never shows half of a
+   * txn.
+   */
   private takeRevision(): FollowerUpdate {
     const revision = (this.pending[0] as WatchEvent).kv.mod_revision;
     const count = this.pending.findIndex(({ kv }) => kv.mod_revision !== revision);
@@ -222,7 +225,10 @@ export function* publish(
   return done(written.response.succeeded ? written.response.header.revision : null);
 }
 
-/** A compare on a range holds if it holds for every key in the range. */
+/**
+ * Returns a txn compare that holds if no key under `prefix` was put after `revision`. A compare on a range
+ * must hold for every key in the range.
+ */
 function unchangedSince(prefix: ByteString, revision: number): Compare {
   return { target: 'MOD', result: 'LESS', ...prefixRange(prefix), mod_revision: revision + 1 };
 }
@@ -296,9 +302,9 @@ export function* register(
 }
 
 /**
- * Removes the instance if this session registered it. The value is false if it is absent or belongs to
- * another session. A registration with an unknown outcome may still be applied later; close the session to be
- * sure.
+ * Removes the instance if this session registered it. The result's value is false if the instance is absent
+ * or belongs to another session. An earlier `register` with an unknown outcome may still be applied
+ * afterwards. Close the session to rule that out.
  */
 export function* unregister(
   session: Session,
@@ -373,7 +379,7 @@ export class SelfMetadata {
   constructor(client: EtcdClient, prefix: ByteString) {
     this.dataFolder = `${prefix}data/` as ByteString;
     this.mappingFolder = `${prefix}mapping/` as ByteString;
-    // One follower covers both, because two followers could be at different revisions.
+    // Use one `Follower` for both the data and the mappings, because two could be at different revisions.
     this.follower = new Follower(client, prefix);
   }
 

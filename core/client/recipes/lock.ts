@@ -35,7 +35,10 @@ export interface Ownership {
   readonly token: number;
 }
 
-/** A txn compare that holds as long as the ownership does. Writes to the same store need no other fencing. */
+/**
+ * Returns a txn compare that holds only while the caller still owns the lock. A write to the same etcd
+ * cluster that is guarded by it needs no other fencing.
+ */
 export function ownedBy({ key, token }: Ownership): Compare {
   return { target: 'CREATE', result: 'EQUAL', key, create_revision: token };
 }
@@ -76,11 +79,15 @@ export function* joinWaitQueue(
 }
 
 /**
- * How long a waiter that gives up tries to delete its key. Otherwise the key stays until the session ends.
+ * How long a client that stops waiting for a lock keeps trying to delete its key from the wait queue. If it
+ * fails, the key stays until the session ends.
  */
 const withdrawTimeoutMs = 3000;
 
-/** Waits until the place is first in the wait queue. Leaves the queue on a timeout or error. */
+/**
+ * Waits until the session's entry (`place`) is first in the wait queue. Leaves the queue on a timeout or an
+ * error.
+ */
 export function* waitForTurn(
   session: Session,
   prefix: ByteString,
@@ -132,8 +139,8 @@ function nextBefore(prefix: ByteString, { token }: Ownership) {
 }
 
 /**
- * Leaves the wait queue. The value is false if the key was already gone. Safe to retry: it never deletes a
- * newer key.
+ * Deletes the session's key from the wait queue. The result's value is false if the key was already gone.
+ * Safe to retry, because it never deletes a key that was created later.
  */
 export function* leaveWaitQueue(
   session: Session,
@@ -188,7 +195,7 @@ export class Mutex {
     return yield* this.lock(0);
   }
 
-  /** Releases the lock. The value is false if it was already lost. */
+  /** Releases the lock. The result's value is false if the lock was already lost. */
   unlock(ownership: Ownership, timeoutMs: number): Task<RecipeResult<boolean>> {
     return leaveWaitQueue(this.session, ownership, timeoutMs);
   }
@@ -243,7 +250,7 @@ export class FencedRegister {
     return done({ accepted: !succeeded, revision: header.revision });
   }
 
-  /** The value is null if the register was never written. */
+  /** Reads the register. The result's value is null if the register was never written. */
   *read(): Task<RecipeResult<ByteString | null>> {
     const got = yield* this.client.get(this.valueKey);
     return got.status === 'ok' ? done(got.response.kvs[0]?.value ?? null) : failure(got);

@@ -27,16 +27,21 @@ export interface MirrorEnds {
   readonly destination: EtcdClient;
   /** The prefix that replaces `sourcePrefix` in the copied keys. */
   readonly destinationPrefix: ByteString;
-  /** The destination key that stores the position. It must be outside `destinationPrefix`. */
+  /**
+   * The key in the destination that records the last copied source revision (the position). It must be
+   * outside `destinationPrefix`.
+   */
   readonly positionKey: ByteString;
 }
 
-/** Reserves one txn operation for the position. */
+/** The most key changes in one txn. One operation is left free to update the position key. */
 const operationsMax = txnOperationsMax - 1;
 
 /**
- * Guaranteed: the copy always equals the source at some revision, provided that no step changes more than 127
- * keys. It never goes backwards, and it eventually catches up.
+ * Continuously copies the keys under a prefix to another prefix or cluster.
+ *
+ * Guaranteed: the copy always equals the source at some revision, provided that no single update changes more
+ * than 127 keys. The copy never goes back to an older revision, and it eventually catches up.
  *
  * Not guaranteed: that revisions, versions or leases are preserved. A leased key is deleted in the
  * destination when it is deleted in the source. No other client may write to the destination prefix.
@@ -44,7 +49,9 @@ const operationsMax = txnOperationsMax - 1;
 export class Mirror {
   private readonly ends: MirrorEnds;
   private follower: Follower | null = null;
-  /** The position stored in the destination, or null if there is none yet. */
+  /**
+   * The last copied source revision, as stored in the destination's position key. Null if there is none yet.
+   */
   private position: ByteString | null = null;
 
   constructor(ends: MirrorEnds) {
@@ -62,9 +69,9 @@ export class Mirror {
   }
 
   /**
-   * Copies the next step and returns it. The value is null if nothing changed before the timeout. `lost`
-   * means that another mirror is writing to the destination; a new `Mirror` can resume from its position.
-   * After any other failure, call `next` again.
+   * Waits for the source's next update, copies it and returns it. The result's value is null if nothing
+   * changed before the timeout. The status `lost` means that another mirror is writing to the destination. A
+   * new `Mirror` can resume where that one stops. After any other failure, call `next` again.
    */
   *next(timeoutMs: number): Task<RecipeResult<FollowerUpdate | null>> {
     const untilNs = yield* deadlineNs(this.ends.source, timeoutMs);
@@ -78,7 +85,8 @@ export class Mirror {
     if (step === null) return done(null);
     const written = yield* this.write(step, untilNs);
     if (written.status === 'ok') return done(step);
-    // The follower has advanced past a step that was not copied, so restart from the destination's state.
+    // The follower has already consumed the update that failed to copy. Discard the follower, so that the
+    // next call resumes from what the destination has.
     yield* follower.stop();
     this.follower = null;
     return written;
@@ -132,8 +140,8 @@ export class Mirror {
   }
 
   /**
-   * Writes one txn. Safe to retry after an unknown outcome, because the position guards it. `target` is null
-   * if more parts follow.
+   * Writes one batch of changes in a txn that requires the stored position to be unchanged. That makes it
+   * safe to retry after an unknown outcome. `target` is the new position, or null if more batches follow.
    */
   private *writePart(
     operations: readonly RequestOp[],

@@ -45,7 +45,7 @@ export class Queue {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
-  /** Marks the item as processed. The value is false if it was already acknowledged. */
+  /** Marks the item as processed. The result's value is false if the item was already acknowledged. */
   acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
@@ -84,7 +84,7 @@ export class PriorityQueue {
     this.queue = new ClaimingQueue(client, name, (untilNs) => this.head(untilNs));
   }
 
-  /** `priority` from 0 to 99,999; 0 is the most urgent. */
+  /** Adds an item. `priority` is an integer from 0 (most urgent) to 99,999. */
   enqueue(value: ByteString, priority: number): Task<RecipeResult<{ readonly revision: number }>> {
     assert(
       Number.isInteger(priority) && priority >= 0 && priority <= priorityMax,
@@ -99,7 +99,7 @@ export class PriorityQueue {
     return this.queue.dequeue(consumer, timeoutMs);
   }
 
-  /** Marks the item as processed. The value is false if it was already acknowledged. */
+  /** Marks the item as processed. The result's value is false if the item was already acknowledged. */
   acknowledge(claim: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     return this.queue.acknowledge(claim, timeoutMs);
   }
@@ -127,7 +127,8 @@ export class PriorityQueue {
   }
 
   /**
-   * A compare that holds if no key precedes the folder. Any existing key has a create revision other than 0.
+   * Returns a txn compare that holds if no item sorts before `folder`, that is, if no item is more urgent. It
+   * tests for create revision 0, which no existing key has.
    */
   private nothingBelow(folder: ByteString): Head['conditions'] {
     const { items } = this.queue;
@@ -211,7 +212,7 @@ class ClaimingQueue {
     }
   }
 
-  /** Marks the item as processed. The value is false if it was already acknowledged. */
+  /** Marks the item as processed. The result's value is false if the item was already acknowledged. */
   *acknowledge({ key, revision }: Claim, timeoutMs: number): Task<RecipeResult<boolean>> {
     const { client } = this;
     const untilNs = yield* deadlineNs(client, timeoutMs);
@@ -233,8 +234,8 @@ class ClaimingQueue {
   }
 
   /**
-   * Claims the head. The value is null if another consumer got it, or if an earlier attempt may have
-   * succeeded.
+   * Tries to claim the next item by moving it to the consumer's claim key. The result's value is null if
+   * another consumer got the item or if the outcome is unknown. The caller then rereads the claim key.
    */
   private *move(
     { item, conditions }: Head,

@@ -11,6 +11,8 @@ import { type RecipeResult, deadlineNs, done, failure, retryUntil, leftMs } from
 const livenessPollMs = 250;
 
 /**
+ * A lease that is renewed in the background. Locks and elections attach their keys to it.
+ *
  * Not guaranteed: that the session is still alive when the client acts. `isAlive` uses the client's clock and
  * the last renewal, and the lease can expire right after the check. Work that must be exclusive needs fencing
  * (`FencedRegister` in lock.ts).

@@ -175,7 +175,10 @@ class Draft implements StmTransaction {
     return [...this.writeSet.keys()];
   }
 
-  /** The value is the commit revision, or null on a conflict. */
+  /**
+   * Validates the reads and applies the buffered writes. The result's value is the commit revision, or null
+   * on a conflict.
+   */
   *commit(): Task<RecipeResult<number | null>> {
     const compare = this.compares();
     const success = this.operations();
@@ -183,8 +186,8 @@ class Draft implements StmTransaction {
     if (success.length === 0 && (this.readsOneRevision || compare.length === 0))
       return done(this.firstRevision);
     const { client } = this;
-    // The read makes the txn linearizable. A member serves a compare-only txn locally, where the data may be
-    // stale.
+    // Add a read to the failure branch, which makes the txn linearizable. A member would serve a txn with
+    // only compares from its local state, which may be stale.
     const failing = [...this.readSet.keys()]
       .slice(0, 1)
       .map((key): RequestOp => ({ kind: 'range', range: { key } }));

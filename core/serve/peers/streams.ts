@@ -209,7 +209,7 @@ export class ByteFeed {
 function* readLength(limit: number): Generator<number, number, Uint8Array> {
   const bytes = yield 8;
   const length = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0));
-  if (length > limit) throw new RangeError(`a frame of ${length} bytes, expected at most ${limit}`);
+  if (length > limit) throw new RangeError(`expected a frame of at most ${limit} bytes, found ${length}`);
   return length;
 }
 

@@ -372,7 +372,7 @@ export class BatchTx implements BackendReader {
 
   private bucket(name: ByteString): WriteBucket {
     const bucket = this.transaction.root.bucket(name);
-    if (bucket === undefined) throw new AssertionError(`no bucket ${name}`);
+    if (bucket === undefined) throw new AssertionError(`the backend has no bucket named ${name}`);
     return bucket;
   }
 

@@ -441,7 +441,7 @@ class Readers {
 
   remove(txid: number): void {
     const left = (this.counts.get(txid) ?? 0) - 1;
-    if (left < 0) throw new AssertionError(`transaction ${txid} has no open reader to end`);
+    if (left < 0) throw new AssertionError(`cannot end a read transaction at txid ${txid}: none is open`);
     if (left === 0) this.counts.delete(txid);
     else this.counts.set(txid, left);
   }
@@ -482,7 +482,7 @@ export class Freelist {
     const beforeEnd = before === undefined ? -1 : before.start + before.count;
     const end = start + count;
     if (beforeEnd > start || (after !== undefined && end > after.start))
-      throw new AssertionError(`page ${start} is free twice`);
+      throw new AssertionError(`page ${start} was freed twice`);
     this.free += count;
     const from = before !== undefined && beforeEnd === start ? before.start : start;
     const to = after !== undefined && after.start === end ? after.start + after.count : end;

@@ -114,7 +114,7 @@ export class WriteBucket implements BucketReader {
     const leaf = this.writableLeaf(key);
     const at = leaf.lowerBound(key);
     if (at < leaf.count && leaf.isBucket(at) && leaf.key(at) === key)
-      throw new AssertionError(`${key} is a bucket`);
+      throw new AssertionError(`the key ${key} holds a nested bucket, not a value`);
     leaf.put(key, value, false);
   }
 
@@ -122,7 +122,7 @@ export class WriteBucket implements BucketReader {
   delete(key: ByteString): boolean {
     const found = find(this.root, this.pages, key);
     if (found === undefined) return false;
-    if (found.leaf.isBucket(found.index)) throw new AssertionError(`${key} is a bucket`);
+    if (found.leaf.isBucket(found.index)) throw new AssertionError(`the key ${key} holds a nested bucket, not a value`);
     this.writableLeaf(key).removeAt(found.index);
     return true;
   }

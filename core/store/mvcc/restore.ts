@@ -55,7 +55,7 @@ export function restoreState(
     const { main, sub } = record.revision;
     // A put and a tombstone at the same revision have different bucket keys, so duplicates are possible.
     if (compareRevisions(last, record.revision) >= 0)
-      throw new MvccError(`revision ${main}.${sub} is there twice`);
+      throw new MvccError(`revision ${main}.${sub} occurs twice`);
     last = record.revision;
     restoreRecord(state, record);
     return true;

@@ -275,7 +275,7 @@ export function currentOrNone(): NodeProcess | null {
 }
 
 export function current(): NodeProcess {
-  if (running === null) throw new Error("a program's callback ran outside any process's turn");
+  if (running === null) throw new Error("internal error: a program's callback ran while the simulator had not scheduled any process");
   return running;
 }
 

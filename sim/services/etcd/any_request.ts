@@ -61,7 +61,7 @@ export type AnyKind = RequestKind | 'watch' | 'snapshot';
 
 export interface AnyRequest {
   readonly kind: AnyKind;
-  /** As in gRPC's `:path`. */
+  /** The RPC's gRPC `:path`, such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
   /** The message's body, without gRPC's frame. */
   readonly bytes: Uint8Array;
@@ -190,8 +190,9 @@ const friendlyDepth = 2;
 const hostileDepth = 6;
 
 /**
- * The probability that an optional field is present. A large message gets about two, because a range with
- * more filters would match nothing.
+ * Returns the probability, as [numerator, denominator], that an optional field of this message is set. A
+ * message with many optional fields gets about two of them, because a range request with more filters would
+ * match no keys.
  */
 function optionalShare({ fields }: AnySchema): readonly [number, number] {
   return [2, Math.max(5, fields.filter(({ presence }) => presence === 'optional').length)];
@@ -220,8 +221,8 @@ class MessageGenerator {
   }
 
   /**
-   * Draws whether to use an edge case here: one time in `places` for a hostile request, never for a friendly
-   * one.
+   * Randomly decides whether the next value is an edge case. The probability is 1 / `places` in a hostile
+   * request and 0 in a friendly request.
    */
   private drawEdgeCase(places = 3): boolean {
     return this.isHostile && this.random.chance(1, places);
@@ -243,8 +244,8 @@ class MessageGenerator {
       if (field.presence === 'optional' && !random.chance(...optionalShare(schema))) continue;
       if (field.presence !== 'optional' && this.drawEdgeCase(12)) continue;
       const count = field.repeated ? this.count() : this.drawEdgeCase(24) ? 2 : 1;
-      // A comparison's `target` must name the operand that is set. The enum and the oneof have the same
-      // order.
+      // In a txn's Compare message, the `target` enum must name the operand that is set in the oneof. Both
+      // list their choices in the same order, so the index of the chosen operand is also the enum value.
       const isTarget = field.name === 'target' && choices.length > 0;
       if (field.repeated && field.type.kind === 'enum') this.packed(writer, field, count);
       else for (let i = 0; i < count; i++) this.value(writer, schema, field, isTarget ? chosen : -1, depth);
@@ -330,7 +331,8 @@ class MessageGenerator {
     if (name === 'lease' || (name === 'ID' && message.startsWith('Lease'))) return random.pick(leases);
     if (name === 'ID' || name === 'memberID' || name === 'targetID') return random.pick(members);
     if (name === 'TTL') return BigInt(random.between(1, 30));
-    // Any revision that is not yet compacted, so that some history usually remains.
+    // Compact at any revision between the last compaction and the current revision, so that some history
+    // usually remains.
     if (message === 'CompactionRequest') return BigInt(random.between(compacted, revision + 1));
     if (name.endsWith('revision')) {
       const near = random.pick([compacted, revision, revision]) + random.between(-3, 2);
@@ -340,8 +342,8 @@ class MessageGenerator {
   }
 
   /**
-   * Generates deeply nested txns. The bytes are written backwards from the innermost txn, which takes linear
-   * time and memory.
+   * Generates a txn request with deeply nested txns. The bytes are written in reverse, starting from the
+   * innermost txn, so that time and memory are linear in the depth.
    */
   private nestedTxn(): Uint8Array {
     const levels = this.random.pick([130, 600, this.left]);

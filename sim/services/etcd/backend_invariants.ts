@@ -69,7 +69,10 @@ type InventoriesByIndex = Map<number, { readonly member: number; readonly held: 
 export interface TokenHolder {
   readonly username: ByteString;
   readonly password: ByteString | undefined;
-  /** The part of the token that is not its entry's index. */
+  /**
+   * The token's random part. An auth token consists of this secret and the index of the log entry that issued
+   * it.
+   */
   readonly secret: ByteString;
 }
 
@@ -93,8 +96,8 @@ export class Audit {
   }
 
   /**
-   * Audits a member between two inputs. No disk fault may have affected the member. `tokens` are its auth
-   * tokens.
+   * Audits one member. Call it only while the member is not processing an input, and only if no disk fault
+   * has affected the member. `tokens` are the auth tokens that the member currently accepts.
    */
   check(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
     const { state } = member;
@@ -108,11 +111,12 @@ export class Audit {
       findWrongAccess(state.auth) ??
       findLostCompaction(state.store);
     if (problem !== null) this.report('audited', problem({ member: this.nameOf(config.id) }), [config.id]);
-    // Raft adopts a snapshot's voters before the member installs the snapshot, so compare only when all is
-    // applied.
+    // Raft adopts a snapshot's voters before the member installs the snapshot. So compare Raft's
+    // configuration with the member list only when all committed entries are applied.
     if (member.appliedIndex === member.commitIndex) this.checkMembers(member, state, config.id);
-    // This state follows the replayed log, not the backend. Names are left out because, as in etcd, a
-    // snapshot lacks the name of a member that has not published it yet.
+    // Compare the v2 store and the membership with those of other members. This state is rebuilt by replaying
+    // the log, so it is compared at the applied index rather than at the backend's index. Member names are
+    // left out because, as in etcd, a snapshot lacks the name of a member that has not published it yet.
     const tree = [
       `v2 index ${state.v2.currentIndex}`,
       `cluster version ${state.membership.version}`,
@@ -235,8 +239,9 @@ export class Audit {
   }
 
   /**
-   * Checks that iterating the open batch, as snapshots and defragmentation do, yields the same changes as a
-   * read. The two use different code, and a compaction has just emptied whole pages.
+   * Checks that iterating over the backend, including its uncommitted writes, yields the same revisions as a
+   * read transaction. Snapshots and defragmentation iterate in this way, using different code from reads. The
+   * check runs just after a compaction, which can empty whole pages.
    */
   checkBatch(member: number, backend: Backend): void {
     const copied: Revision[] = [];
@@ -251,8 +256,8 @@ export class Audit {
   }
 
   /**
-   * Checks that installing a snapshot dropped all tokens, because the skipped entries may have invalidated
-   * any of them.
+   * Checks that a member dropped all its auth tokens when it installed a snapshot. The log entries that the
+   * snapshot replaces may have invalidated any of those tokens.
    */
   onInstalled(member: number, tokens: number): void {
     if (tokens > 0)
@@ -411,7 +416,10 @@ function findLostCompaction({
     );
 }
 
-/** How many of the permissions' boundary keys are tested. */
+/**
+ * The maximum number of keys on which `findWrongAccess` tests each user's access. The keys are the start and
+ * end keys of the granted permissions.
+ */
 const triedKeysMax = 16;
 
 /** Checks a member's cached permissions for each user against a direct evaluation of the user's roles. */
@@ -496,8 +504,8 @@ function indexed(store: MvccStore): Revision[] {
 }
 
 /**
- * Formats two ascending lists from their first difference on. They hold thousands of changes and are usually
- * equal, so the common prefix is not formatted.
+ * Formats two ascending lists of revisions, starting at the first position where they differ. The lists hold
+ * thousands of revisions and are usually equal, so formatting their common prefix would waste time.
  */
 function formatDifference(one: readonly Revision[], other: readonly Revision[]): [Inventory, Inventory] {
   const common = Math.min(one.length, other.length);

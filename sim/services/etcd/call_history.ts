@@ -84,7 +84,10 @@ export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
   readonly request: Request;
   /** The credentials that the client was authenticated with, or null. */
   readonly user: Credentials | null;
-  /** Whether the call came from one of the workload client's string methods (`textRequests`). */
+  /**
+   * Whether the call was made through one of the client's single-key string methods: `get`, `put`, `delete`
+   * or `compareAndSwap` (see `textRequests`).
+   */
   readonly isText: boolean;
   /** Null while the call is pending. */
   outcome: Outcome | null;
@@ -93,7 +96,10 @@ export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
 type Credentials = SignIn['authenticate'];
 type AuthCall = AuthRequest | SignIn;
 
-/** A script's watch, across all the streams that carried it. */
+/**
+ * A watch that a client's workload script opened, with its responses from all streams, including those after
+ * a reconnect.
+ */
 export interface RecordedWatch extends WatchRecord {
   readonly responses: ReceivedResponse[];
 }
@@ -104,9 +110,12 @@ export class CallHistory {
   /** The calls about users and roles. */
   readonly authCalls: RecordedCall<AuthCall>[] = [];
   readonly watches: RecordedWatch[] = [];
-  /** See `RunInfo.unscriptedOperations`. */
+  /**
+   * The ids of the calls that are not steps of a workload script, such as lease renewals and injected calls.
+   * See `RunInfo.unscriptedOperations`.
+   */
   readonly unscripted: number[] = [];
-  /** Returns the id of a new operation, from 1. */
+  /** Allocates the next operation id. Ids start at 1. */
   readonly nextId: () => number;
   private sequence = 0;
   private processes: number;
@@ -141,14 +150,18 @@ export class CallHistory {
     });
   }
 
-  /** Whether the workload used more than the string methods on single keys. */
+  /**
+   * Whether the workload opened a watch or made any call other than a single-key `get`, `put`, `delete` or
+   * `compareAndSwap` on strings.
+   */
   get isMoreThanKeys(): boolean {
     return this.watches.length > 0 || this.calls.some(({ isText }) => !isText);
   }
 
   /**
-   * Saves memory by sharing completed calls and watch responses with the history of the same run that has
-   * advanced further.
+   * Saves memory by replacing this history's completed calls and watch responses with the equal objects in
+   * `further`. `further` must be the history of another execution of the same run that has advanced at least
+   * as far.
    */
   shareWith(further: CallHistory): void {
     const { calls, watches } = this;
@@ -187,10 +200,16 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
 interface PendingCall {
   readonly operation: number;
   readonly invokeEvent: number;
-  /** Null for requests that no checker covers. */
+  /**
+   * The call's history record, which is completed when the call returns. Null if no checker covers this kind
+   * of request.
+   */
   readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome'> | null;
   readonly by: Caller;
-  /** The client's credentials if the call succeeds, or null if they do not change. */
+  /**
+   * For an authenticate request, the credentials that the client will have if the call succeeds. Null for
+   * other requests.
+   */
   readonly signsInAs: Credentials | null;
   readonly isText: boolean;
   /** Whether the nemesis or the user injected the call, as opposed to the client's script. */
@@ -209,11 +228,11 @@ type CallStart = Pick<RecordedCall, 'id' | 'process' | 'callNs' | 'callSequence'
  * request in the format of history files, or by its `method` if history files do not record it.
  */
 export class CallRecorder implements ClientObserver {
-  /** Whether the next call comes from a string method. */
+  /** Set if the next call comes from one of the client's single-key string methods (see `textRequests`). */
   isText = false;
   /**
-   * Set if the next call or watch is injected, with the trace event that causes it. Null if it comes from the
-   * client's script or a lease keeper.
+   * Set if the nemesis or the user injects the next call or watch. `cause` is the trace event that caused the
+   * injection. Null if the call comes from the client's script or from a lease keep-alive loop.
    */
   injected: { readonly cause: number } | null = null;
   /** The credentials that the script is authenticated with. */
@@ -227,12 +246,16 @@ export class CallRecorder implements ClientObserver {
   /** For each watch that the script has not canceled, how many of its responses the script has read. */
   private readonly readers = new Map<WatchId, { readonly record: RecordedWatch; read: number }>();
   /**
-   * The script's logical process in the history. Each lease keeper and the client library have their own,
-   * because each can have a call pending.
+   * The logical process under which the history records the script's calls. Each lease keep-alive loop
+   * (`keepers`) and the client library (`ownProcess`) use separate processes, because their calls can be
+   * concurrent with the script's.
    */
   private process: number;
   private readonly keepers = new Map<KeeperId, number>();
-  /** The last renewal of each active lease keeper. */
+  /**
+   * For each active lease keep-alive loop: its last successful renewal, and the time until which that renewal
+   * holds the lease.
+   */
   private readonly kept = new Map<KeeperId, { readonly open: PendingCall; readonly untilNs: number }>();
   private ownProcess = 0;
   /** When the client library last refreshed its token. Infinity during a refresh. */
@@ -265,7 +288,8 @@ export class CallRecorder implements ClientObserver {
 
   /** Returns an open watch whose id is not in `ids`, if there is one. */
   findWatchExcept(ids: ReadonlySet<WatchId>): RecordedWatch | undefined {
-    // A rejected watch may be waiting for the new token.
+    // During a token refresh, an open watch may legitimately be missing from `ids`: it was rejected and is
+    // waiting for the new token.
     if (this.signedInNs === Infinity) return undefined;
     for (const [id, record] of this.watches) if (!ids.has(id)) return record;
     return undefined;
@@ -318,8 +342,8 @@ export class CallRecorder implements ClientObserver {
   }
 
   /**
-   * Called after the client has handled a response. If it renewed a keeper's lease, checks that the keeper
-   * updated its deadline.
+   * Called after the client has handled a response. If the response renewed a lease, checks that the lease's
+   * keep-alive loop updated its expiry deadline.
    */
   onResponseHandled(stateOf: (keeper: KeeperId) => KeeperState): void {
     const { renewed } = this;
@@ -332,8 +356,9 @@ export class CallRecorder implements ClientObserver {
   }
 
   /**
-   * Called after a client timer. Checks that no keeper gives up a lease early. The history would not show
-   * that, but such a client could not hold a lock.
+   * Called after a client timer fires. Checks that no lease keep-alive loop reports its lease as lost before
+   * the last renewal has expired. The history would not show this bug, but it would make the client unable to
+   * hold a lock.
    */
   onTimer(stateOf: (keeper: KeeperId) => KeeperState): void {
     for (const [keeper, { open, untilNs }] of this.kept) {
@@ -355,8 +380,8 @@ export class CallRecorder implements ClientObserver {
   }
 
   /**
-   * The record's fields are listed explicitly: with a spread, V8 would give each record its own hidden class
-   * when the return time is set.
+   * Adds a call to the history and returns its record, or null if no checker covers the request. `keep` lists
+   * the record's fields explicitly because, with a spread, V8 would give each record its own hidden class.
    */
   private record(start: CallStart, request: ClientRequest, isText: boolean): PendingCall['record'] {
     if (isCheckedRequest(request)) return this.keep(this.history.calls, start, request, isText);
@@ -601,7 +626,10 @@ export const textRequests = {
     put: { key: fromText(key), value: fromText(value) },
   }),
   delete: (key: string): ClientRequest => ({ kind: 'delete_range', delete_range: { key: fromText(key) } }),
-  /** As usual in etcd, this is one txn. An absent key has version 0. */
+  /**
+   * Builds a txn that writes `value` if the key's value is `expected`. A null `expected` means that the key
+   * must be absent, which etcd expresses as version 0.
+   */
   compareAndSwap: (name: string, expected: string | null, value: string): ClientRequest => {
     const key = fromText(name);
     const compare: Compare =
@@ -762,7 +790,7 @@ export function registersOf({ calls }: CallHistory): KvOperation[] {
   });
 }
 
-/** For a string method, an absent key has mod revision 0. */
+/** Sets `modRevision` to 0 in the output of a `get` that found no key. Returns other operations unchanged. */
 function withAbsentKey(register: KvOperation): KvOperation {
   const { outcome } = register;
   if (outcome.status !== 'ok' || outcome.output.kind !== 'get' || outcome.output.value !== null)

@@ -90,7 +90,7 @@ export class VirtualDisk implements Disk {
 
   write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     if (offsetBytes < 0 || !Number.isSafeInteger(offsetBytes))
-      throw new AssertionError(`write to ${path} at offset ${offsetBytes}`);
+      throw new AssertionError(`cannot write to ${path} at the invalid offset ${offsetBytes}`);
     const file = this.names.file(path) ?? this.names.add(path, new VirtualFile());
     if (this.faultStreams.hits('write error', this.faults.writeErrorPer10k)) {
       file.writeError = 'EIO';
@@ -408,7 +408,7 @@ export class VirtualDisk implements Disk {
 
   private existing(path: string): VirtualFile {
     const file = this.names.file(path);
-    if (file === null) throw new AssertionError(`no file ${path}`);
+    if (file === null) throw new AssertionError(`the simulated disk has no file ${path}`);
     return file;
   }
 

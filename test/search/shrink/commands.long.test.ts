@@ -132,7 +132,7 @@ describe('a hand-written fault schedule', () => {
     writeFileSync(path, encodeRunFile({ info: { ...info, faultSchedule }, trace }));
     for (const command of ['replay', 'shrink']) {
       const { code, err, out } = detcdHere(command, path);
-      expect(err).toContain('(pause): `member` names 9, which is not');
+      expect(err).toContain('(pause): `member` is 9, which is not');
       expect({ code, out }).toEqual({ code: 2, out: '' });
     }
   });

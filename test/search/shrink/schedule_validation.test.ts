@@ -16,7 +16,7 @@ describe('a fault schedule', () => {
     [{ ...at, kind: 'toString' }, 'The kinds are crash, restart,'],
     [{ kind: 'heal' }, '`atNs` to be a whole number from 0, found undefined'],
     [{ atNs: 1.5, kind: 'heal' }, '`atNs` to be a whole number from 0, found 1.5'],
-    [{ ...at, kind: 'restart', member: 6 }, '`member` names 6, which is not a machine of this run'],
+    [{ ...at, kind: 'restart', member: 6 }, '`member` is 6, which is not a machine of this run'],
     [{ ...at, kind: 'restart' }, '`member` to be a number, found undefined'],
     [
       { ...at, kind: 'crash', member: 1, mode: 'hard' },
@@ -24,7 +24,7 @@ describe('a fault schedule', () => {
     ],
     [
       { ...at, kind: 'partition', from: [1], to: [6] },
-      '`to` names 6, which is not a machine of this run: use 1 (n1), 2 (n2), 3 (n3), 4 (c1), 5 (c2)',
+      '`to` is 6, which is not a machine of this run: use 1 (n1), 2 (n2), 3 (n3), 4 (c1), 5 (c2)',
     ],
     [{ ...at, kind: 'diskSwap', members: [1] }, 'expected `members'],
     [{ ...at, kind: 'diskFaults', member: 1, faults: { dust: true } }, 'unknown field `faults.dust`'],
@@ -52,7 +52,7 @@ describe('a fault schedule', () => {
     ],
     [
       { ...at, kind: 'repeat', from: [4], to: [2], type: 'MsgApp', last: 1 },
-      '`from` names c1, which is not a machine of etcd',
+      '`from` is c1, which is not a machine of etcd',
     ],
     [
       { ...at, kind: 'link', from: [1], to: [2], settings: { lossPer10k: 10_001 } },
@@ -66,11 +66,11 @@ describe('a fault schedule', () => {
     [{ ...at, kind: 'clockDrift', member: 1, ppm: 500_001 }, 'from -500000 to 500000, found 500001'],
     [
       { ...at, kind: 'slowClient', client: 3, takeEveryMs: 1 },
-      '`client` names 3, which is not a client of this run: use 1 (c1), 2 (c2)',
+      '`client` is 3, which is not a client of this run: use 1 (c1), 2 (c2)',
     ],
     [
       { ...at, kind: 'call', client: 3, request: { kind: 'get', key: 'a' } },
-      '`client` names 3, which is not a client of this run: use 1 (c1), 2 (c2)',
+      '`client` is 3, which is not a client of this run: use 1 (c1), 2 (c2)',
     ],
     [{ ...at, kind: 'call', client: 1 }, '`request` to be an object'],
     [
@@ -91,7 +91,7 @@ describe('a fault schedule', () => {
     ],
     [
       { ...at, kind: 'call', client: 1, request: { kind: 'get', key: 'a', via: 4 } },
-      '`request` names c1, which is not a machine of etcd',
+      '`request` is c1, which is not a machine of etcd',
     ],
     [
       { ...at, kind: 'call', client: 1, request: { kind: 'grant', lease: 1, ttlSeconds: 0, keep: true } },

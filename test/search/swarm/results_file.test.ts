@@ -113,11 +113,11 @@ describe('merged results files', () => {
     const file = (name: string, head: Partial<SessionLine>) =>
       readResults(written(name, [result('a', 1)], { ...session, ...head }));
     expect(() => collect([file('b1.jsonl', {}), file('b2.jsonl', { build: '9.0.0' })])).toThrow(
-      /expected the results of one build, found those of 0\.1\.0 .* 9\.0\.0/,
+      /expected all results to come from one build of detcd, but they come from 0\.1\.0 .* 9\.0\.0/,
     );
     const sources = (crc32c: string) => ({ sources: { mine: { path: './mine.ts', crc32c } } });
     expect(() => collect([file('c1.jsonl', sources('1')), file('c2.jsonl', sources('2'))])).toThrow(
-      /the file of mine differs/,
+      /the scenario file of mine has changed/,
     );
   });
 });

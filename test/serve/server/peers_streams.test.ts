@@ -123,7 +123,7 @@ describe('messages between members', () => {
     expect(() => decodePeerMessage(bytes.subarray(0, bytes.length - 1), ids)).toThrow(ProtobufError);
     const readless = encodePeerMessage({ ...shared, type: MessageType.timeoutNow }, ids);
     readless[1] = MessageType.readIndex;
-    expect(() => decodePeerMessage(readless, ids)).toThrow('a read carries one entry, found 0');
+    expect(() => decodePeerMessage(readless, ids)).toThrow('a ReadIndex message to carry one entry, found 0');
   });
 
   it('survive any chunking of the stream, and keep-alives are dropped', () => {

@@ -117,7 +117,7 @@ describe('pages freed by a commit', () => {
     expect(() => {
       freelist.freeLater(6, 30, 1);
       freelist.release(6);
-    }).toThrow(/page 30 is free twice/);
+    }).toThrow(/page 30 was freed twice/);
   });
 });
 

@@ -135,8 +135,8 @@ describe('buckets', () => {
     const bench = new StorageBench();
     const transaction = bench.database().write();
     const bucket = bucketIn(transaction);
-    expect(() => transaction.root.put(bucketName, bytes(''))).toThrow(/is a bucket/);
-    expect(() => transaction.root.delete(bucketName)).toThrow(/is a bucket/);
+    expect(() => transaction.root.put(bucketName, bytes(''))).toThrow(/holds a nested bucket/);
+    expect(() => transaction.root.delete(bucketName)).toThrow(/holds a nested bucket/);
     bucket.put(text('key'), bytes(''));
     expect(() => bucket.createBucket(text('key'))).toThrow(/exists/);
     expect(() => bucket.put(text(''), bytes(''))).toThrow(/must not be empty/);

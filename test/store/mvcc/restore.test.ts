@@ -130,7 +130,7 @@ describe('opening a store', () => {
     for (const tombstone of [false, true])
       tx.put(Buckets.key, revisionKey({ main: 2, sub: 0 }, tombstone), pair);
     backend.unlock();
-    expect(() => MvccStore.open(backend)).toThrow('mvcc: revision 2.0 is there twice');
+    expect(() => MvccStore.open(backend)).toThrow('mvcc: revision 2.0 occurs twice');
   });
 
   it('rejects two consecutive tombstones and a malformed compact revision', () => {

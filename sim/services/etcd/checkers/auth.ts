@@ -131,7 +131,7 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     }),
 };
 
-/** `role grant permission r1 READ a c` */
+/** Formats a request for a violation message, for example `role grant permission r1 READ a c`. */
 function formatAuthRequest(request: AuthInput['request']): string {
   if (!isAboutAuth(request)) return requestText(request);
   const texts = (body: object): string[] =>
@@ -154,7 +154,10 @@ function isRead({ kind }: AuthRequest | SignIn): boolean {
   return ['authenticate', 'user_get', 'user_list', 'role_get', 'role_list'].includes(kind);
 }
 
-/** A permission on an empty range is rejected, regardless of the caller. */
+/**
+ * Returns the error for a request that grants a permission on an empty key range, or null for any other
+ * request. etcd rejects such a grant regardless of the caller.
+ */
 function malformed(request: AuthInput['request']): Refusal | null {
   const perm = request.kind === 'role_grant_permission' ? request.role_grant_permission.perm : undefined;
   if (perm === undefined) return null;
@@ -344,7 +347,10 @@ function withUser(state: Parts, name: ByteString, user: User | null): Parts {
   return { ...state, users: withEntry(state.users, name, user) };
 }
 
-/** Sorts the permissions, so that equal roles serialize equally. */
+/**
+ * Returns the state with the role's permissions replaced, or with the role deleted if `permissions` is null.
+ * The permissions are sorted so that equal roles serialize identically.
+ */
 function withRole(state: Parts, name: ByteString, permissions: readonly Permission[] | null): Parts {
   const ordered = permissions?.toSorted((a, b) => compareStrings(permissionText(a), permissionText(b)));
   return { ...state, roles: withEntry(state.roles, name, ordered ?? null) };
@@ -374,8 +380,8 @@ function spanOf(key: ByteString, rangeEnd: ByteString | undefined): Span {
 }
 
 /**
- * The ranges that a request reads and writes, in either branch. `isAll` is false if it may need further
- * permissions.
+ * The key ranges that a request needs permission to read and write, including both branches of a txn. `isAll`
+ * is false if the lists may be incomplete, as for a put with a lease.
  */
 interface Needs {
   readonly read: Span[];
@@ -465,15 +471,18 @@ export function checkAuth(
     const part = firstOf(history, length);
     const report = checkAgainstModel(part, authModel, options);
     if (report.verdict === 'unknown' && halvings < halvingsMax) continue;
-    // Finding the culprit takes about a dozen more searches. Without a larger budget, the last operation
-    // would be blamed.
+    // Check again with a larger step budget, because finding the operation to blame takes about a dozen more
+    // searches. If those ran out of steps, the last operation would be blamed.
     return report.verdict === 'violation'
       ? checkAgainstModel(part, authModel, { ...options, stepsMax: 20 * stepsMax })
       : report;
   }
 }
 
-/** The first `length` operations, as they stood when the next one was called. */
+/**
+ * Returns the first `length` operations. Those that had not returned when the next operation was called are
+ * marked as pending.
+ */
 function firstOf(history: readonly AuthOperation[], length: number): readonly AuthOperation[] {
   const endNs = history[length]?.callNs ?? Infinity;
   const pending = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;

@@ -24,7 +24,10 @@ import { createViolation, type Property, type Violation } from '../../../trace/v
 import { summaryOf } from '../../../checkers/history/messages.ts';
 
 interface HistoryChecker {
-  /** Keyed by the names that its violations use. */
+  /**
+   * The guarantees that this checker verifies. The `guarantee` field of each of its violations is a key of
+   * this record.
+   */
   readonly guarantees: Readonly<Record<string, Property>>;
   /** Whether the history contains anything that this checker applies to. */
   readonly concerns: (history: EtcdHistory) => boolean;
@@ -45,7 +48,7 @@ interface CheckerViolation extends StructuredMessage {
   readonly operations?: readonly number[];
 }
 
-/** In report order. */
+/** The checkers that run after the store check, in the order in which reports list them. */
 export const historyCheckers: readonly HistoryChecker[] = [
   {
     guarantees: { auth: authGuarantee },
@@ -74,15 +77,19 @@ export interface EtcdViolation extends Violation {
 }
 
 export interface EtcdReport {
-  /** `inapplicable` if the responses carry no revisions. */
+  /**
+   * The verdict of the store's linearizability check. It is `inapplicable` if the responses carry no
+   * revisions.
+   */
   readonly store: StoreReport['verdict'];
   readonly checks: readonly HistoryCheck[];
   readonly violations: readonly EtcdViolation[];
 }
 
 /**
- * Checks an etcd history. Pass `packed` if a history without leases is already in columnar form. `history`
- * then needs only the operations that are not plain.
+ * Runs all checkers on an etcd history. If the history has no leases and is already in columnar form, pass
+ * that form as `packed`. `history` then needs to contain only the operations that the columns cannot fully
+ * represent.
  */
 export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: PackedHistory): EtcdReport {
   const store =
@@ -106,9 +113,10 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
 }
 
 /**
- * Whether the store search must order lease renewals too. Some violations need an order: a key expires just
- * after a renewal, or a lease exists after a renewal found it gone. If the lease checks already find a
- * violation, their message is clearer.
+ * Whether the store's linearizability search must include lease renewals. Some violations show only when
+ * renewals are ordered with other operations: a key expires just after a renewal, or a lease exists after a
+ * renewal found it gone. Returns false if the lease checker already finds a violation, because its message is
+ * clearer.
  */
 function areRenewalsOpen(history: EtcdHistory): boolean {
   return (

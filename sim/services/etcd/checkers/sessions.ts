@@ -43,8 +43,8 @@ export interface SessionOptions {
 }
 
 /**
- * Checks each session's operations in call order. Linear, apart from sorting and concurrency within a
- * session.
+ * Checks monotonic reads and read-your-writes for each session, visiting its operations in call order. It
+ * takes linear time, apart from the sort and from operations that overlap within a session.
  */
 export function checkSessions(
   operations: readonly EtcdOperation[],
@@ -100,7 +100,10 @@ interface Session {
   /** The completed read and write with the highest revisions. */
   read: EtcdOperation | null;
   write: EtcdOperation | null;
-  /** Operations still in flight. They constrain nothing yet, and must not replace a completed one. */
+  /**
+   * The session's operations that may still be in flight. Each becomes `read` or `write` only once a later
+   * operation is called after its return.
+   */
   open: readonly EtcdOperation[];
 }
 

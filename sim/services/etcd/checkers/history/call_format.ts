@@ -25,7 +25,7 @@ function keysText(key: ByteString, rangeEnd: ByteString | undefined): string {
   return rangeEnd === toTheEnd ? `${toText(key)}...` : `${toText(key)}..${toText(rangeEnd)}`;
 }
 
-/** `get(x)`, `range(a..c, limit 2)`, `txn(if mod(x) = 4: put(x, "5"))` */
+/** Formats a request in call syntax: `get(x)`, `range(a..c, limit 2)`, `txn(if mod(x) = 4: put(x, "5"))`. */
 export function requestText(request: EtcdRequest): string {
   switch (request.kind) {
     case 'put': {
@@ -62,7 +62,10 @@ export function requestText(request: EtcdRequest): string {
   }
 }
 
-/** `, by version descending, mod revisions from 3 to 5` */
+/**
+ * Formats a range request's sort order and revision filters: `, by version descending, mod revisions from 3
+ * to 5`.
+ */
 function formText(range: RangeRequest): string {
   const sorting = sortingOf(range);
   const by =
@@ -114,7 +117,10 @@ export function responseText(request: EtcdRequest, response: EtcdResponse): stri
 
 // --- in a trace
 
-/** `put x = 5 with lease 7`, `range a..b at revision 4`, `txn if 1 hold: put x = 5` */
+/**
+ * Formats a request in command syntax: `put x = 5 with lease 7`, `range a..b at revision 4`, `txn if 1 hold:
+ * put x = 5`.
+ */
 export function commandText(request: EtcdRequest): string {
   switch (request.kind) {
     case 'put': {
@@ -153,10 +159,10 @@ function spanOfKeys(key: ByteString, rangeEnd: ByteString | undefined): string {
   return `${key === '\0' ? '' : toText(key)}..`;
 }
 
-/** Pairs beyond this number are only counted, not listed. */
+/** The maximum number of key-value pairs that `pairsText` lists. Further pairs are only counted. */
 const pairsListedMax = 20;
 
-/** `a = 1, b = 2, and 7 more` */
+/** Formats the key-value pairs of a range response: `a = 1, b = 2, and 7 more`. */
 export function pairsText(kvs: readonly Pair[], count: number): string {
   const pairs = kvs.slice(0, pairsListedMax).map(({ key, value }) => `${toText(key)} = ${toText(value)}`);
   const more = count > pairs.length ? `, and ${count - pairs.length} more` : '';

@@ -379,8 +379,8 @@ function readPut(fields: Fields, key: ByteString): PutRequest {
 }
 
 /**
- * Mutates `keys` instead of spreading it. A spread would give each object its own V8 shape, which slows down
- * the checkers.
+ * Reads a range request's options into `keys` and returns that object. It mutates `keys` because a spread
+ * would give each request its own V8 hidden class, which slows down the checkers.
  */
 function readRange(fields: Fields, keys: RangeRequest): RangeRequest {
   fields.refuseOthers(rangeFields);
@@ -536,7 +536,10 @@ function readFound(fields: Fields, request: EtcdRequest | undefined): { readonly
   return prev_kv === undefined ? {} : { prev_kv };
 }
 
-/** Reads `prevKv` in the encoding that `pairBefore` decodes. */
+/**
+ * Reads the `prevKv` field. If the previous pair was requested, the result is undefined when there was none
+ * and null when it is unknown. `pairBefore` expects this encoding.
+ */
 function readBefore(fields: Fields, isRequested: boolean | undefined): Pair | null | undefined {
   if (fields.has('prevKv')) return readPair(fields.child('prevKv'));
   return isRequested === true && !fields.isNull('prevKv') ? null : undefined;

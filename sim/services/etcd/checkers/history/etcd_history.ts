@@ -111,7 +111,7 @@ export function isLocalRead(request: EtcdRequest): boolean {
 // --- responses
 
 export type KeyValue = RangeResponse['kvs'][number];
-/** 64 bits. */
+/** A 64-bit lease id. */
 export type LeaseId = KeyValue['lease'];
 export const noLease: LeaseId = 0n;
 
@@ -134,7 +134,10 @@ export interface RangeResult extends WithHeader {
 }
 
 export interface PutResult extends WithHeader {
-  /** If the previous pair was requested: absent means there was none, and null means it is unknown. */
+  /**
+   * The key-value pair that the put replaced. If the request asked for it, an absent field means that the key
+   * did not exist, and null means that the pair is unknown.
+   */
   readonly prev_kv?: Pair | null;
 }
 
@@ -185,7 +188,8 @@ export function headerOf(response: EtcdResponse | SuccessResponse): Header | und
     case 'delete_range':
       return response.delete_range.header;
     default: {
-      // The kind names the one other property, which TypeScript can't follow through a union.
+      // A response's body is the property named by its `kind`. TypeScript can't express that lookup on a
+      // union, hence the cast.
       const bodies = response as unknown as Readonly<Record<string, WithHeader | undefined>>;
       return bodies[response.kind]?.header;
     }
@@ -234,8 +238,9 @@ export function grantedTtl({ input, outcome }: EtcdOperation): number | undefine
 const million = 1_000_000;
 
 /**
- * Shortens every TTL to its real duration on the fastest clock allowed (`fastPpm`, in parts per million),
- * because a lease may expire by that clock. This is all that the store check needs to know about clocks.
+ * Returns the history with every lease TTL shortened to the real time that it lasts on the fastest allowed
+ * clock. `fastPpm` is that clock's drift in parts per million. A lease may legitimately expire that early, so
+ * the store check can use the result without modelling clocks.
  */
 export function onFastestClock(history: EtcdHistory, fastPpm: number): EtcdHistory {
   if (fastPpm === 0) return history;
@@ -304,7 +309,7 @@ export interface WatchEvent {
   readonly kv: Pair & { readonly mod_revision: number };
   /** The pair before the change, encoded as in `PutResult`. */
   readonly prev_kv?: Pair | null | undefined;
-  /** In logs that leave out create revisions: whether the key did not exist before. */
+  /** Whether the event created the key. Set only for imported histories that lack create revisions. */
   readonly is_create?: boolean | undefined;
 }
 
@@ -336,13 +341,13 @@ export function isOneKey(rangeEnd: ByteString | undefined): boolean {
   return rangeEnd === undefined || rangeEnd === '';
 }
 
-/** Whether a key lies in a request's range: `key` alone without a range end. */
+/** Whether `key` lies in the range [from, rangeEnd). Without a range end, the range contains only `from`. */
 export function inRange(key: string, from: ByteString, rangeEnd: ByteString | undefined): boolean {
   if (rangeEnd === undefined || rangeEnd === '') return key === from;
   return key >= from && (rangeEnd === toTheEnd || key < rangeEnd);
 }
 
-/** Whether a range leaves out pairs by their revisions. */
+/** Whether a range request filters its results by mod revision or create revision. */
 export function isFiltered(request: RangeRequest): boolean {
   const { min_mod_revision = 0, max_mod_revision = 0 } = request;
   const { min_create_revision = 0, max_create_revision = 0 } = request;
@@ -363,7 +368,10 @@ function isWithin(revision: number, min = 0, max = 0): boolean {
   return (min === 0 || revision >= min) && (max === 0 || revision <= max);
 }
 
-/** What a range sorts by; null: key order, ascending. */
+/**
+ * Returns the field and direction by which a range request sorts its results, or null for the default,
+ * ascending key order.
+ */
 export function sortingOf({ sort_order, sort_target = 'KEY' }: RangeRequest): {
   readonly target: SortTarget;
   readonly sign: 1 | -1;

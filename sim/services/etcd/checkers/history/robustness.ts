@@ -25,7 +25,7 @@ import {
 } from './etcd_history.ts';
 import { Fields, jsonValues } from '../../../../checkers/history/file_reading.ts';
 
-/** `operations.json` of one client. */
+/** Parses one client's `operations.json`. */
 export function parseRobustnessOperations(text: string): EtcdOperation[] {
   const operations: EtcdOperation[] = [];
   for (const fields of values(text)) {
@@ -35,7 +35,7 @@ export function parseRobustnessOperations(text: string): EtcdOperation[] {
   return operations;
 }
 
-/** `watch.json` of one client. */
+/** Parses one client's `watch.json`. */
 export function parseRobustnessWatches(text: string, client: string): WatchRecord[] {
   return values(text).map((fields, at) => readWatch(fields, at + 1, client));
 }
@@ -62,7 +62,8 @@ function readOperation(fields: Fields, id: number): EtcdOperation | null {
   const response = readResponse(input, output);
   const returnNs = fields.has('Return') ? fields.integer('Return') : 0;
   const process = fields.integer(fields.has('ClientId') ? 'ClientId' : 'ClientID');
-  // Ties count as concurrent: the suite's times have no sequence.
+  // The suite records no sequence numbers. Calls get sequence 0 and returns get 1, so that operations with
+  // equal timestamps count as concurrent.
   const common = { id, process, client: `client ${process}`, input, callNs, callSequence: 0 };
   if (response !== null)
     return { ...common, returnNs, returnSequence: 1, outcome: { status: 'ok', output: response } };
@@ -106,7 +107,10 @@ function readRange(fields: Fields): RangeRequest {
   };
 }
 
-/** Puts and deletes are recorded as txns without conditions. */
+/**
+ * Reads a txn. The suite records a plain put or delete as a txn without conditions, so such a txn is
+ * converted back to the put or delete.
+ */
 function readTxn(fields: Fields): EtcdRequest {
   fields.refuseSet(['Conditions', 'OperationsOnSuccess', 'OperationsOnFailure']);
   const list = (name: string): Fields[] => (fields.has(name) ? fields.children(name) : []);

@@ -56,7 +56,7 @@ export const barrierRecipes: readonly RecipeForm[] = [barrierForm];
 
 /** A participant arrives at a barrier (the call) and is let through (the return). */
 export interface Passage extends Span {
-  /** Identifies one use of the barrier. */
+  /** Identifies the round: one use of the barrier, in which a group of participants wait for each other. */
   readonly round: string;
   readonly participant: string;
 }

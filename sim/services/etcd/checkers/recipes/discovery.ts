@@ -68,7 +68,7 @@ export interface Registration {
   readonly leftNs: number | null;
 }
 
-/** A watcher's view changed. */
+/** A watcher's observation that an instance was added to (`listed`) or removed from the service list. */
 export interface Sighting {
   readonly watcher: string;
   readonly instance: string;

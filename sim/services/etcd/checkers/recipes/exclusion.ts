@@ -133,7 +133,7 @@ export interface Hold extends Span {
   /** The lock's or election's name. */
   readonly resource: string;
   readonly owner: string;
-  /** Grows with every owner: the create revision of the owner's key. */
+  /** The fencing token: the create revision of the owner's key. Each new owner has a larger token. */
   readonly token: number;
   /** When the owner started to release it. Null if it never did. */
   readonly releasedNs: number | null;
@@ -159,8 +159,8 @@ export interface ExclusionReport {
 }
 
 /**
- * Mutual exclusion by fencing token: tokens are unique, grow from owner to owner, and a lower one is refused
- * after a higher.
+ * Checks mutual exclusion through fencing tokens. Tokens must be unique and increase from owner to owner, and
+ * the protected resource must reject a lower token after it has accepted a higher one.
  */
 export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): ExclusionReport {
   const violations: RecipeViolation<ExclusionRule>[] = [];
@@ -227,8 +227,8 @@ export interface SureHold {
   /** When the client learned that it was the owner. */
   readonly fromNs: number;
   /**
-   * When its session's last acknowledged renewal would expire, or when it started to release, whichever is
-   * earlier.
+   * When ownership stops being certain: the expiry of the session's last acknowledged renewal, or the start
+   * of the lock's release, whichever is earlier.
    */
   readonly untilNs: number;
 }
@@ -246,7 +246,8 @@ export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one
     const hold = holds[at] as SureHold;
     const before = latest.get(hold.resource);
     const previous = before === undefined ? undefined : holds[before];
-    // One hold may be recorded once per renewal.
+    // The same acquisition may be recorded again for each session renewal, so only a different token means a
+    // different owner.
     const isAnother = previous?.token !== hold.token;
     if (before !== undefined && previous !== undefined && isAnother && previous.untilNs > hold.fromNs) {
       const summary = msg(

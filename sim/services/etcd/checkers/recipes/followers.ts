@@ -46,7 +46,7 @@ export const followerRecipes: readonly RecipeForm[] = [followersForm];
 /** A snapshot of one follower's content. */
 export interface View {
   readonly follower: string;
-  /** The store's revision that the view stands for. */
+  /** The store revision that the follower's content corresponds to. */
   readonly revision: number;
   /** The content, serialized canonically. */
   readonly content: string;

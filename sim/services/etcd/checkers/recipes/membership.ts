@@ -98,7 +98,7 @@ function finalLists(
 }
 
 export interface MemberView {
-  /** Decimal or hexadecimal text: ids have 64 bits. */
+  /** The member id as decimal or hexadecimal text, because a 64-bit id does not fit in a number. */
   readonly id: string;
   readonly learner: boolean;
   readonly peerUrls?: readonly string[];
@@ -112,7 +112,7 @@ interface MembershipRequest {
   readonly id?: string;
   /** For an add: the new member starts as a non-voting learner. */
   readonly learner?: boolean;
-  /** For an add or an update. */
+  /** The member's peer URLs. Used by add and update requests. */
   readonly peerUrls?: readonly string[];
   /** For a list: the response may reflect any earlier state. */
   readonly stale?: boolean;
@@ -169,7 +169,8 @@ function step(
 ): MembershipState | typeof impossible {
   const changed = effect(state, request, response);
   if (typeof changed === 'string') {
-    // An open operation that would fail has no effect, so it need not be placed.
+    // A rejected request changes nothing. If it got no response, the search can leave it out, so this step is
+    // allowed only when the response reports the same error.
     return response?.error === changed ? state : impossible;
   }
   if (response === undefined) return changed;

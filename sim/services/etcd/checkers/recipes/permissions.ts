@@ -55,7 +55,10 @@ function permission(fields: Fields, more: readonly string[]): Omit<PermissionCha
   };
 }
 
-/** A change of what a user may do: a role granted or revoked, a permission, the user itself. */
+/**
+ * A change that grants or revokes a user's access to a key, for example by changing the user's roles or by
+ * deleting the user.
+ */
 export interface PermissionChange extends Span {
   readonly user: string;
   /** What the change is about: a key, or a name for a set of keys. */

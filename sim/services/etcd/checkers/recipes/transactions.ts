@@ -150,7 +150,10 @@ export interface Balance {
   readonly amounts: readonly number[];
 }
 
-/** Transfers keep the sum, and no account is overdrawn. */
+/**
+ * Checks that the account balances add up to `sum` at every revision that was read, and that no balance is
+ * negative.
+ */
 export function checkBalances(
   balances: readonly Balance[],
   sum: number,

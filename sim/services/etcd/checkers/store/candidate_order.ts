@@ -16,18 +16,26 @@ import { Schedule, Supply } from './schedule.ts';
 import { Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** What a search has used up so far. */
+/** Tracks which open operations (writes without a response) the search has already assigned to revisions. */
 interface Usage {
-  /** Per class: how many were used where no version count required them. */
+  /**
+   * Per class of interchangeable operations (`OpenClass`): how many of its operations the search has used
+   * where no observed key version required a change.
+   */
   readonly extra: Int32Array;
-  /** Per class: the index of its first unused member. */
+  /** Per class of interchangeable operations: the index of the first one that the search has not used yet. */
   readonly firstFree: Int32Array;
-  /** Per `KeyFacts` segment: the number of changes made in it. */
+  /**
+   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes the
+   * search has placed in it.
+   */
   readonly spent: Int32Array;
 }
 
 /**
- * Ranks for changes that no observation requires, from most to least likely. All are larger than any slot.
+ * Ranks for candidate changes that no later read requires, from most to least likely. The search tries lower
+ * ranks first. A required change is ranked by its deadline, a slot number, and all these values are larger
+ * than any slot number.
  */
 const Rank = {
   free: 2 ** 40,
@@ -37,14 +45,23 @@ const Rank = {
   against: 2 ** 44,
   nothing: 2 ** 45,
   usedUp: 2 ** 46,
-  /** Impossible, whatever fills the other slots. */
+  /**
+   * The change cannot have happened at this revision, regardless of which operations produced the other
+   * revisions.
+   */
   never: 2 ** 47,
 } as const;
 
-/** If more keys than this can change at a slot, sample this many and take a good enough candidate. */
+/**
+ * If more keys than this can change at one revision, `bestAt` samples only this many keys and returns a
+ * plausible candidate instead of the best one.
+ */
 const guessedKeysMin = 256;
 
-/** Null if there are too many candidates to list. */
+/**
+ * Builds the heuristic that ranks the candidate writes for each unclaimed revision. Returns null if there are
+ * too many candidates to list.
+ */
 export function orderCandidates(
   plan: PackedHistory,
   slots: Slots,
@@ -56,13 +73,18 @@ export function orderCandidates(
   return candidates.tooMany ? null : new CandidateOrder(candidates, slots, plan.effects.size > 0);
 }
 
-/** Ranks the candidates for each open slot. */
+/**
+ * For each revision that no response claims (an open slot), ranks the writes without a response that may have
+ * produced it.
+ */
 export class CandidateOrder {
   private readonly hasEffects: boolean;
   readonly candidates: Candidates;
   private readonly facts: KeyFacts;
   private readonly slots: Slots;
-  /** Open slots whose change was not observed. */
+  /**
+   * The open slots (revisions that no response claims) for which no read or watch event shows what changed.
+   */
   private readonly hidden: readonly number[];
   /** Caches `deadlineOf` per segment. 0 if not computed yet. */
   private readonly deadlines: Int32Array;
@@ -70,19 +92,25 @@ export class CandidateOrder {
   private readonly schedule: Schedule;
   private readonly active: ActiveKeys;
   private readonly required: RequiredChanges;
-  /** Per key: the index of its first class. A key's classes are contiguous. */
+  /** Per key: the index of its first entry in `candidates.classes`. The entries of one key are contiguous. */
   private readonly firstClass: Int32Array;
   private readonly lowestOfClass: Float64Array;
   // The candidates of the last ranked slot, and their ranks.
   private readonly entries: number[] = [];
   private readonly ranks: number[] = [];
-  /** The index of the open slot for which they are valid (-1 for none), and their count. */
+  /**
+   * `ranked` is the index of the open slot that `entries` and `ranks` currently describe, or -1 if none.
+   * `rankedCount` is the number of entries.
+   */
   private ranked = -1;
   private rankedCount = 0;
   /** True if the last `bestAt` result came from a sample and may not be the best. */
   isGuess = false;
 
-  /** `hasEffects` is true if some writes are known only by their effect. `KeyFacts` does not cover those. */
+  /**
+   * `hasEffects` is true if the history has writes that were added with `PackedHistory.addEffect`, whose
+   * responses are not checked. `KeyFacts` does not account for such writes.
+   */
   constructor(candidates: Candidates, slots: Slots, hasEffects: boolean) {
     this.hasEffects = hasEffects;
     this.candidates = candidates;
@@ -112,8 +140,9 @@ export class CandidateOrder {
   private foundKey = -1;
 
   /**
-   * Lists the candidates for an open slot, given the current mod revisions. Each is an operation or the
-   * bitwise complement of a class. The order is:
+   * Lists the candidates that may have produced an open slot (a revision that no response claims). `mod`
+   * holds each key's current mod revision. A candidate is an operation index, or `~n` for any operation of
+   * class n. The order is:
    *
    * - changes that a later observation requires, earliest deadline first (Jackson 1955)
    * - changes that nothing contradicts, preferring classes with more spare operations
@@ -132,7 +161,10 @@ export class CandidateOrder {
     return order.map((at) => entries[at] as number);
   }
 
-  /** The first of `listAt`, without the others, or a guess (`isGuess`); null if there is none. */
+  /**
+   * Returns the candidate that `listAt` would list first, without sorting the others, or null if there is no
+   * candidate. With many keys it may return a merely plausible candidate and set `isGuess`.
+   */
   bestAt(index: number, mod: Int32Array, usage: Usage): number | null {
     const identified = this.candidates.identified[index];
     this.isGuess = false;
@@ -140,7 +172,7 @@ export class CandidateOrder {
     const slot = this.slots.open[index] as number;
     const evidence = this.facts.evidence.get(slot);
     if (evidence === undefined) {
-      // Usually some change is required, so rank only those first.
+      // Usually a later read requires some key to change, so first rank only the candidates for those keys.
       const best = this.bestOf(this.rankAll(index, mod, usage, true));
       if (best >= 0 && (this.ranks[best] as number) <= this.slots.count) return this.entries[best] as number;
       const guess = this.active.count > guessedKeysMin ? this.guess(index, slot, mod, usage) : null;
@@ -181,8 +213,8 @@ export class CandidateOrder {
   }
 
   /**
-   * Fills `entries` and `ranks`, and returns their count. With `calledFor`, ranks only the keys that must
-   * change.
+   * Ranks the candidates for an open slot into `entries` and `ranks`, and returns how many there are. If
+   * `calledFor` is true, it skips the classes of keys that no later read requires to change.
    */
   private rankAll(index: number, mod: Int32Array, usage: Usage, calledFor: boolean): number {
     const slot = this.slots.open[index] as number;
@@ -201,7 +233,10 @@ export class CandidateOrder {
     return count;
   }
 
-  /** Ranks the candidates that belong to no class. They come first in `entries`. */
+  /**
+   * Ranks the candidates that are not in any class of interchangeable operations, and writes them to the
+   * start of `entries`. Returns how many it wrote.
+   */
   private rankOthers(
     index: number,
     slot: number,
@@ -223,8 +258,9 @@ export class CandidateOrder {
       let rank = certain.length === 0 ? Rank.free : Infinity;
       for (const key of certain) {
         const until = this.rank(key, true, slot, mod[key] as number, usage.spent);
-        // A blind put can wait, but a swap fails after any other change of its key. So a swap goes first, and
-        // by its own deadline if it is needed.
+        // Prefer a compare-and-swap to an unconditional put: the put can still take effect later, but the
+        // swap fails once its key changes. If the key needs this swap, also rank it by the last slot at which
+        // its compare holds.
         const isNeeded = until < Rank.free && this.supply.spare(key, slot, usage.extra) < 0;
         const due = isNeeded ? Math.min(until, highest) : until;
         rank = Math.min(rank, due < Rank.free ? due - 0.5 : due);
@@ -236,7 +272,10 @@ export class CandidateOrder {
     return count;
   }
 
-  /** Adds the classes of the single key that was observed to change at this slot. */
+  /**
+   * If reads or watch events show that exactly one key changed at this slot, adds that key's classes of
+   * operations to `entries`. Returns the new number of entries.
+   */
   private rankSeen(
     slot: number,
     evidence: readonly ObservedWrite[],
@@ -250,7 +289,10 @@ export class CandidateOrder {
     return this.rankClasses(key, slot, true, mod, usage, count);
   }
 
-  /** Adds a key's classes to `entries`, computing the per-key facts only once. */
+  /**
+   * Ranks each class of interchangeable operations on `key` and appends it to `entries`, starting at index
+   * `from`. Returns the new number of entries.
+   */
   private rankClasses(
     key: number,
     slot: number,
@@ -267,7 +309,8 @@ export class CandidateOrder {
     for (let number = this.firstClass[key] as number; classes[number]?.key === key; number++) {
       const each = classes[number] as OpenClass;
       const { isPut, isCreate } = each;
-      // A key is not deleted within a segment, where its versions are counted.
+      // Skip a class whose operations were all called too late for this slot. Also skip deletes if the change
+      // at this slot was observed, or if the slot lies between two observed versions of the key (a segment).
       if ((lowestOfClass[number] as number) > slot || (!isPut && (isSeen || segment >= 0))) continue;
       let rank: number;
       if (!this.hasFree(each, usage.firstFree[number] as number, slot)) rank = Rank.usedUp;
@@ -287,7 +330,10 @@ export class CandidateOrder {
     return count;
   }
 
-  /** Whether no operation can delete the key before it is observed absent. If so, it cannot be put here. */
+  /**
+   * Whether no operation can have deleted the key by slot `absentAt`, where a read found it absent. In that
+   * case the search must not put the key before that slot.
+   */
   private cannotBeDeleted(key: number, absentAt: number): boolean {
     return absentAt < (this.candidates.deletedFrom[key] as number) && !this.hasEffects;
   }
@@ -307,7 +353,10 @@ export class CandidateOrder {
     return (this.candidates.lowest[members[firstFree] as number] as number) <= slot;
   }
 
-  /** The last slot of a segment at which an unobserved change can have happened. */
+  /**
+   * Returns the last slot in a key's segment (the range between two observed versions) at which the key can
+   * have changed without being observed.
+   */
   private deadlineOf(key: number, segment: number): number {
     const known = this.deadlines[segment] as number;
     if (known > 0) return known;
@@ -328,12 +377,16 @@ export class CandidateOrder {
     return deadline;
   }
 
-  /** Returns the slot by which the change is required, or a `Rank` value. */
+  /**
+   * Ranks a put or a delete of `key` at `slot`. Lower ranks are tried first. If a later read requires the
+   * change, the rank is the slot by which it must happen. Otherwise it is a `Rank` value.
+   */
   private rank(key: number, isPut: boolean, slot: number, mod: number, spent: Int32Array): number {
     const { facts, found } = this;
     const segment = isPut ? facts.segmentAt(key, slot) : -1;
     if (segment >= 0) {
-      // Top priority: an open swap expects this mod revision, and any other choice would make it fail.
+      // Give this put top priority: a compare-and-swap without a response expects the key to have this mod
+      // revision, and would fail after any other choice.
       if (this.schedule.isExpected(key, slot)) return 1;
       const planned = this.schedule.slotOf(segment, spent[segment] as number);
       if (planned > slot && this.schedule.isExpected(key, planned)) return Rank.scarce;
@@ -369,8 +422,8 @@ class ActiveKeys {
   count = 0;
   private readonly place: Int32Array;
   /**
-   * Keys that become active when the search comes to an open slot: `enter.value[enter.start[index]]` up to
-   * the next start.
+   * The keys that become active at each open slot. For open slot i, they are the entries of `enter.value`
+   * from `enter.start[i]` up to `enter.start[i + 1]`.
    */
   private readonly enter: Lists;
   /** The keys that stop being active at each open slot. */
@@ -393,7 +446,10 @@ class ActiveKeys {
     [this.enter, this.leave] = [enter.finish(slots.open.length + 1), leave.finish(slots.open.length + 1)];
   }
 
-  /** Goes to an open slot, forward or back. */
+  /**
+   * Updates the set of active keys for the open slot with this index, which may be before or after the
+   * current one.
+   */
   moveTo(index: number): void {
     const { enter, leave } = this;
     while (this.at < index) {
@@ -442,7 +498,7 @@ function collect(
   const [firstCalm, endCalm] = [facts.calm.start[key] as number, facts.calm.start[key + 1] as number];
   const segmentEnd = facts.segmentStart[key + 1] as number;
   let segment = facts.segmentStart[key] as number;
-  /** The first unchanged interval that starts at or after the slot. */
+  /** The index of the key's first interval without changes that starts at or after the current slot. */
   let calm = firstCalm;
   let start = -1;
   for (let index = slots.openBelowOrAt(lowest - 1); index < open.length;) {
@@ -473,8 +529,8 @@ function collect(
 }
 
 /**
- * The condition under which a key must change. A value of 0 or more is instead a segment whose version count
- * implies unobserved changes.
+ * The condition under which a later read requires a key to change. `RequiredChanges` caches one of these
+ * negative codes per key, or else the index of a segment whose observed versions imply unobserved puts.
  */
 const Requirement = { nothing: -1, ifAbsent: -2, ifPresent: -3, perhaps: -4 } as const;
 
@@ -496,7 +552,10 @@ export class RequiredChanges {
     this.call = new Int32Array(keys);
   }
 
-  /** `mod` is 0 if the key is absent at the slot. `spent` counts the changes made in each segment. */
+  /**
+   * Whether a later observation requires the key to change. `mod` is the key's current mod revision, or 0 if
+   * it is absent. `spent` counts the changes that the search has already placed in each segment.
+   */
   isRequired(key: number, slot: number, mod: number, spent: Int32Array): boolean {
     if (slot > (this.until[key] as number) || slot < (this.from[key] as number)) this.refresh(key, slot);
     const call = this.call[key] as number;

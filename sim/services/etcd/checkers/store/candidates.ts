@@ -1,4 +1,7 @@
-/** Computes, without a replay, which open operations can have produced which open revisions. */
+/**
+ * Computes which writes without a response (open operations) can have produced each revision that no response
+ * claims (open slot). This runs before the search and does not replay the history.
+ */
 import type { Compare } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 import { requestText } from '../history/call_format.ts';
@@ -16,7 +19,7 @@ import type { ObservedWrite } from './observed_writes.ts';
 import type { PackedHistory } from './packed_history.ts';
 import type { Slots } from './slots.ts';
 
-/** What an open operation may do to one key. */
+/** A change that a write without a response may have made to one key. */
 interface Effect {
   readonly key: number;
   /** The value written. Null for a delete, undefined for a put that keeps the current value. */
@@ -36,15 +39,15 @@ export interface Candidate {
 }
 
 /**
- * Interchangeable open operations on one key: blind puts, puts if absent, or blind deletes. Candidate lists
- * encode a class as the bitwise complement of its index.
+ * A class of interchangeable writes without a response, all on one key: unconditional puts, puts that apply
+ * only if the key is absent, or unconditional deletes. Candidate lists encode the class with index n as `~n`.
  */
 export interface OpenClass {
   readonly key: number;
   readonly isPut: boolean;
   /** Puts that are only made if the key is absent. */
   readonly isCreate: boolean;
-  /** In order of the lowest slot they fit. */
+  /** The class's operation indexes, sorted by the earliest revision that each can have produced. */
   readonly members: readonly number[];
 }
 
@@ -53,16 +56,22 @@ const listedMax = 20_000_000;
 type ByEffect = Map<number, Map<Candidate['effects'][number]['value'], Candidate[]>>;
 
 export class Candidates {
-  /** The classes of one key are contiguous. */
+  /** The classes of interchangeable operations. Classes on the same key are adjacent. */
   readonly classes: readonly OpenClass[];
   /**
-   * Per open slot index: the operations that explain its observed change. Null if the change was not
-   * observed.
+   * For each revision that no response claims, indexed like `slots.open`: the operations that match the
+   * change that a read or watch event observed there. Null if nothing observed the change.
    */
   readonly identified: readonly (number[] | null)[];
-  /** Unassigned operations that belong to no class, sorted by the lowest slot they fit. */
+  /**
+   * The writes without a response that are neither `assigned` nor in any of the `classes`, sorted by the
+   * earliest revision that each can have produced.
+   */
   singles: readonly Candidate[] = [];
-  /** Per open slot index: the `singles` that may fit. */
+  /**
+   * For each revision that no response claims, indexed like `slots.open`: the `singles` that may have
+   * produced it.
+   */
   readonly others: (readonly Candidate[])[] = [];
   /** Per operation: 1 if it is the only explanation for some observed change. */
   readonly assigned: Uint8Array;
@@ -70,18 +79,24 @@ export class Candidates {
   readonly touchedFrom: Float64Array;
   /** Per key: the lowest slot at which some open operation can delete it. */
   readonly deletedFrom: Float64Array;
-  /** Lowest slot per open operation. */
+  /**
+   * Per write without a response: the earliest slot (revision) that it can have produced, given its call
+   * time.
+   */
   readonly lowest: Float64Array;
   /** True if the candidate lists grew too long to be useful. */
   readonly tooMany: boolean;
   readonly facts: KeyFacts;
-  /** Per open operation that is not plain: keys that it changes whenever it changes anything. */
+  /**
+   * The keys that an operation always changes if it changes anything. Covers only writes without a response
+   * that are not simple single-key (plain) operations.
+   */
   private readonly certain = new Map<number, readonly number[]>();
-  /** Per open operation that is not plain: all that it may do. */
+  /** All changes that an operation may have made. Covers the same operations as `certain`. */
   private readonly effects = new Map<number, readonly Effect[]>();
   /** Per key: 1 if some operation compares its value, sorts by it, or returns it without its mod revision. */
   private readonly hasComparedValue: Uint8Array;
-  /** Per operation: 1 if it is one of several that explain what was seen in a slot. */
+  /** Per operation: 1 if it is one of several operations that match the change observed at some revision. */
   private readonly wanted: Uint8Array;
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
@@ -130,7 +145,10 @@ export class Candidates {
     }
   }
 
-  /** Fast path for a plain operation. */
+  /**
+   * Builds the candidate for a simple single-key (plain) operation directly from the columns, without
+   * creating the operation's object.
+   */
   private plainCandidate(i: number): Candidate {
     const { columns } = this.plan;
     const key = columns.key[i] as number;
@@ -232,7 +250,10 @@ export class Candidates {
     return keys.length === 0 && branch.length === 1 && first !== undefined ? this.certainKeys(first) : keys;
   }
 
-  /** A compare with a mod revision holds until the next known write of its key. */
+  /**
+   * Returns the last slot (revision) that the request can have produced, or Infinity. A txn that writes only
+   * if a key has a given mod revision must precede the next known write of that key.
+   */
   private highestSlot(input: EtcdRequest): number {
     if (input.kind !== 'txn' || input.txn.failure.some(mayWrite)) return Infinity;
     let highest = Infinity;
@@ -252,7 +273,10 @@ export class Candidates {
     return this.certain.get(operation) ?? [];
   }
 
-  /** Whether an operation, or the complement of a class, may change a key. */
+  /**
+   * Whether a candidate may change the key. `entry` is an operation index, or `~n` for the class with index
+   * n.
+   */
   touches(entry: number, key: number): boolean {
     if (entry < 0) return this.classes[~entry]?.key === key;
     if (this.plan.isPlain(entry)) return this.plan.columns.key[entry] === key;
@@ -285,7 +309,8 @@ export class Candidates {
       if (text === undefined && first === undefined) return;
       const possible = text !== undefined ? byText.get(text) : this.explainers(byKey, first as ObservedWrite);
       const list: number[] = [];
-      // With a single observation, its explainers need no further test.
+      // If there is only one observation, every candidate in `possible` already matches it, so `explainsAll`
+      // can be skipped.
       const isExplained = text === undefined && evidence.length === 1;
       for (const candidate of possible ?? []) {
         if (this.fits(candidate, slot) && (isExplained || explainsAll(candidate, evidence)))
@@ -304,7 +329,7 @@ export class Candidates {
     return keeping === undefined ? sure : [...sure, ...keeping.filter((each) => !sure.includes(each))];
   }
 
-  /** Candidates by what they may do to a key. */
+  /** Indexes the candidates by each key that they may change, and then by the value that they would write. */
   private byEffect(all: readonly Candidate[]): ByEffect {
     const byKey: ByEffect = new Map();
     for (const candidate of all) {
@@ -319,7 +344,7 @@ export class Candidates {
     return byKey;
   }
 
-  // --- the other slots
+  // --- slots without an observed change
 
   private classify(all: readonly Candidate[]): OpenClass[] {
     const members = new Map<number, Candidate[]>();
@@ -342,8 +367,9 @@ export class Candidates {
   }
 
   /**
-   * Returns a candidate's class, or -1. Blind puts of a key are interchangeable only if their values are not
-   * observed. A put that may explain an observation therefore gets no class.
+   * Returns the number of the class of interchangeable operations that a candidate belongs to, or -1 if none.
+   * Puts of a key are interchangeable only if their values are never observed, so a put that may match an
+   * observation has no class.
    */
   private classOf({ operation, expects, certain }: Candidate): number {
     if (this.assigned[operation] === 1) return -1;
@@ -357,7 +383,10 @@ export class Candidates {
     return isWanted || this.hasComparedValue[only] === 1 ? -1 : 3 * only + 1;
   }
 
-  /** Whether an operation puts or deletes one key, whatever the store holds. */
+  /**
+   * Returns `Plain.put` or `Plain.delete` if the operation unconditionally puts or deletes a single key, and
+   * `Plain.no` otherwise.
+   */
   private blindKind(operation: number): number {
     const { plan } = this;
     if (plan.isPlain(operation)) {

@@ -15,7 +15,7 @@ export class Changes {
   readonly table: KeyTable;
   readonly initialRevision: number;
   lastRevision: number;
-  // One entry per change.
+  // These arrays are parallel, with one entry per change.
   readonly revision: number[] = [];
   readonly key: number[] = [];
   readonly value: ByteString[] = [];
@@ -23,9 +23,9 @@ export class Changes {
   readonly create: number[] = [];
   readonly version: number[] = [];
   readonly lease: LeaseId[] = [];
-  /** The change of the same key before this one, -1 if there is none. */
+  /** The index of the previous change of the same key, or -1 if there is none. */
   readonly previous: number[] = [];
-  /** Per key: its changes. */
+  /** Per key: the indexes of its changes, in order. */
   readonly ofKey: number[][];
 
   constructor(table: KeyTable, initialRevision: number) {

@@ -41,7 +41,10 @@ export const storeGuarantee = {
     'All responses fit one order of all operations on all keys, in which revisions count the changes and each operation lies between its call and its response (etcd: KV API guarantees, strict serializability).',
 } as const;
 
-/** A step of the budget is one attempt to fill an open slot. */
+/**
+ * Options of the store check. One step of the search budget is one attempt to assign a write to a revision
+ * that no response claims.
+ */
 export interface StoreOptions extends Budget {
   /** Formats times in messages. Default: milliseconds of virtual time. */
   readonly time?: TimeText;
@@ -50,7 +53,10 @@ export interface StoreOptions extends Budget {
 }
 
 export interface StoreReport {
-  /** `inapplicable` if a response carries no revision. */
+  /**
+   * The result of the check. It is `inapplicable` if some response lacks the revision that this checker
+   * needs.
+   */
   readonly verdict: 'linearizable' | 'violation' | 'unknown' | 'inapplicable';
   readonly check: HistoryCheck;
   readonly violation: StoreViolation | null;
@@ -65,8 +71,8 @@ export interface StoreReport {
 }
 
 /**
- * Checks a history by its revisions. Unless `renewalsHold`, renewals are ignored and a lease may expire at
- * any time after its initial TTL.
+ * Checks that a history is linearizable, using the revisions in its responses. If `renewalsHold` is false,
+ * lease renewals are ignored and a lease may expire at any time after its initial TTL.
  */
 export function checkStore(history: EtcdHistory, options: StoreOptions, renewalsHold = false): StoreReport {
   const packed = new PackedHistory(history.operations.length, renewalsHold);
@@ -109,7 +115,7 @@ interface StoreVerdict {
   readonly verdict: StoreReport['verdict'];
   readonly detail: StructuredMessage | null;
   readonly steps: number;
-  /** Set for a violation. */
+  /** What contradicts linearizability, if the verdict is a violation. Null otherwise. */
   readonly finding: Finding | null;
   /** Per slot, the operation that produced it. Null unless linearizable. */
   readonly makers: Int32Array | null;
@@ -172,10 +178,14 @@ function decide(
 const searchesMax = 16;
 
 /**
- * Finds an order that also fits the lease operations. The search ignores lease errors, so it may let a lease
- * delete a key after a client found that lease gone. One of the guesses behind such a conflict must be wrong,
- * so this repeats the search without each guess in turn. Returns the makers of a fitting order, or the first
- * conflict if certainly none fits.
+ * Finds a linearization that is also consistent with the lease operations.
+ *
+ * The search ignores lease errors, so it may let a lease's expiry delete a key after a client found that
+ * lease gone. Then one of the search's guesses (an assignment of a write without a response to a revision)
+ * must be wrong, so this function repeats the search with each guess ruled out in turn.
+ *
+ * Returns the operation that produced each revision, the first conflict if no linearization is consistent, or
+ * `unknown` if it cannot decide.
  */
 function fittingLeases(
   plan: PackedHistory,
@@ -229,9 +239,12 @@ function explainFinding(
 }
 
 interface SearchOutcome {
-  /** Null if there are too many candidates to list. */
+  /** The search result. Null if the search did not run because there are too many candidate writes. */
   readonly found: StoreSearchResult | null;
-  /** Null if no slot is open or there are too many candidates. */
+  /**
+   * The heuristic that ordered the candidate writes. Null if responses claim every revision, or if there are
+   * too many candidates.
+   */
   readonly order: CandidateOrder | null;
 }
 
@@ -261,8 +274,9 @@ function searchWith(
   const withAll = search(new WatchConstraints(history.watches, plan.table, firstOpen + slots.initial));
   if (withAll.found?.verdict === 'linearizable') return withAll;
   const without = search(null);
-  // If the first search was undecided, an order that fits the watches may exist. Do not check them against a
-  // different order.
+  // If the search with watch constraints was undecided, a linearization that fits the watches may still
+  // exist. Return the undecided result, so that the watches are not checked against a linearization that
+  // ignores them.
   return withAll.found?.verdict !== 'violation' && without.found?.verdict === 'linearizable'
     ? withAll
     : without;
@@ -274,7 +288,10 @@ function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolea
   return revision > (columns.revision[by] as number) - own;
 }
 
-/** A grant without a revision or a response may have created its lease at any point that real time allows. */
+/**
+ * If operation `i` is a lease grant with no response, or with no revision in its response, records that it
+ * may have created its lease at any revision that its call time allows.
+ */
 function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
   const { leases, columns } = plan;
   const operation = plan.at(i);

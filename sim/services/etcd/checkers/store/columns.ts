@@ -64,8 +64,9 @@ export const Role = {
 } as const;
 
 /**
- * The kinds of plain operation, which are checked from the columns alone. A swap is a put if the mod revision
- * matches, and otherwise a no-op or a get.
+ * The kinds of plain operation: simple single-key operations that are stored only in the columns. `no` marks
+ * any other operation. A `swap` is a txn that puts a key if its mod revision matches, and otherwise does
+ * nothing or reads the key.
  */
 export const Plain = { no: 0, put: 1, get: 2, delete: 3, swap: 4 } as const;
 
@@ -106,7 +107,10 @@ export function isPlainSwap({ compare: compares, success, failure }: TxnRequest)
   );
 }
 
-/** Models a lease's expiry as an open revoke, called at the earliest time that the TTL can elapse. */
+/**
+ * Models the expiry of the lease that `operation` grants as a revoke without a response, called at the
+ * earliest time that the TTL can elapse. Returns null if the operation grants no known lease.
+ */
 export function expiryOf(operation: EtcdOperation, number: number): EtcdOperation | null {
   const { input, outcome, callNs, callSequence } = operation;
   if (input.kind !== 'lease_grant' || outcome.status === 'fail') return null;
@@ -178,8 +182,11 @@ export class Columns {
   version: Int32Array<ArrayBuffer>;
   lease: Uint8Array<ArrayBuffer>;
   /**
-   * For a plain delete, the number of keys deleted. For a plain swap, 1 if its failure branch read the key,
-   * and 2 if that read exists but has no result.
+   * A detail that depends on the operation's kind:
+   *
+   * - For a plain delete: the number of keys deleted.
+   * - For a plain swap: 1 if its failure branch read the key, and 2 if that branch has a read but no result
+   *   was recorded.
    */
   detail: Uint8Array<ArrayBuffer>;
   /** For a plain swap, the expected mod revision. */
@@ -337,8 +344,8 @@ export class Columns {
  */
 
 /**
- * Fills the columns of a completed operation and returns its role. Returns `none` if it is not plain, and the
- * caller must keep the object.
+ * If a completed operation is plain (a simple single-key operation), fills its columns and returns its role.
+ * Otherwise returns `Role.none`, and the caller must keep the operation's object.
  */
 export function addPlainCompleted(
   columns: Columns,
@@ -406,7 +413,7 @@ export function addPlainUnknown(columns: Columns, table: KeyTable, i: number, in
   return true;
 }
 
-/** What the put of a plain swap writes. */
+/** Returns the value that a compare-and-swap txn writes, given the put in its success branch. */
 function valueOf(write: RequestOp | undefined): ByteString {
   return (write?.kind === 'put' ? write.put.value : undefined) ?? emptyByteString;
 }

@@ -12,7 +12,10 @@ import { msg, type StructuredMessage } from '../../../../base/message.ts';
 interface Compaction {
   readonly operation: number;
   readonly revision: number;
-  /** The operation called last among those that must come before it. */
+  /**
+   * Among the operations that must be linearized before this compaction, the index of the one that was called
+   * last.
+   */
   after: number;
 }
 
@@ -23,13 +26,14 @@ export class Compactions {
   readonly maybe: Compaction[] = [];
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
-  /** For each index in `chain`, the first compaction to return from that index on. */
+  /** Entry i is the compaction that returned first among `chain[i]` and all later entries of `chain`. */
   private readonly firstReturn: EtcdOperation[] = [];
 
   constructor(plan: PackedHistory, slots: Slots) {
     this.plan = plan;
     this.slots = slots;
-    // Open writes may have produced revisions after the last observed one.
+    // The highest slot that the store can have reached. Writes without a response may have produced revisions
+    // after the last observed one.
     const reachable = slots.count + Math.max(0, plan.open.length - slots.open.length);
     for (const i of plan.unnumbered) {
       const { input, outcome } = plan.at(i);
@@ -65,8 +69,8 @@ export class Compactions {
   }
 
   /**
-   * Whether open operation `i` can have produced `slot` while reading the older `revision`, which must not
-   * have been compacted yet.
+   * Whether operation `i`, a txn without a response that reads the older `revision`, can have produced
+   * `slot`. It cannot if a compaction had certainly discarded that revision by then.
    */
   allow(i: number, slot: number, revision: number): boolean {
     const first = this.firstReturn[this.placeAbove(revision)];
@@ -77,7 +81,10 @@ export class Compactions {
     );
   }
 
-  /** The last-called among an operation and those that precede it by revision. */
+  /**
+   * Returns the operation that was called last among operation `i` and all operations whose revisions order
+   * them before `i`.
+   */
   latestWith(i: number): number {
     const { role, revision } = this.plan.columns;
     const hasPlace = role[i] === Role.write || role[i] === Role.observe;
@@ -214,8 +221,8 @@ class RealTimeCheck {
   }
 
   /**
-   * Places the compactions without a response after their write, the successful older reads and the lower
-   * compactions.
+   * Computes the earliest position of each compaction without a response. It must follow the write of its
+   * revision, all successful reads of older revisions, and all completed compactions at lower revisions.
    */
   private possible(): void {
     const { chain, maybe } = this.compactions;
@@ -244,8 +251,8 @@ class RealTimeCheck {
     const operation = this.operation(i);
     const first = this.compactions.firstAbove(above);
     if (first !== null && !returnedBefore(operation, this.operation(first.after))) return;
-    // An open compaction cannot have happened if a completed one has the same revision, because that one
-    // would have failed.
+    // A compaction without a response may also explain the error, unless a completed compaction has the same
+    // revision. Compacting a revision twice fails, so only the completed one can have taken effect.
     const possible = this.compactions.maybe.some(
       ({ revision, after }) =>
         revision > above &&

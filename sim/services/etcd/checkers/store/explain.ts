@@ -27,16 +27,25 @@ export interface StoreViolation extends StructuredMessage {
   readonly contradiction: readonly number[];
   /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
   readonly smallest: boolean;
-  /** Open operations that could have produced the revision if real time or the state had allowed it. */
+  /**
+   * The writes without a response that could have produced `revision` if their timing or the store's state
+   * had allowed it.
+   */
   readonly possible: readonly number[];
-  /** Real time within the contradiction: the first had returned before the second was called. */
+  /**
+   * The real-time order among the contradicting operations: operation `before` returned before operation
+   * `after` was called.
+   */
   readonly edges: readonly { readonly before: number; readonly after: number }[];
 }
 
 /** A violation before it is minimized. Operations are identified by index. */
 export interface Finding {
   readonly summary: StructuredMessage;
-  /** -1 for a watcher, or if there is no culprit. */
+  /**
+   * The index of the operation that cannot be linearized. -1 if a watch is at fault or no single operation
+   * is.
+   */
   readonly culprit: number;
   /** Operations whose times or responses contradict the culprit's. */
   readonly others: readonly number[];
@@ -149,8 +158,8 @@ export class StoreExplainer {
   }
 
   /**
-   * Whether the store was in use before the history began: open writes cannot account for the lowest reported
-   * revision.
+   * Whether the store was already in use when the history began. That is the case if the lowest revision in
+   * any response is too high for the writes without a response to account for.
    */
   private beganLate(): boolean {
     const { columns, open } = this.plan;
@@ -346,7 +355,8 @@ export class SubHistory {
     const last = culprit < 0 ? null : plan.at(culprit);
     for (let i = 0; i < plan.count && this.left > 0; i++) {
       const operation = plan.at(i);
-      // Skip expiries, which their grants recreate, and operations called after the culprit returned.
+      // Skip operations that were called after the culprit returned. Also skip lease expiries (negative ids),
+      // because adding a grant to a history adds its expiry again.
       if (operation.id >= 0 && (last === null || !returnedBefore(last, operation))) this.scope.push(i);
     }
   }
@@ -405,7 +415,10 @@ export class SubHistory {
   }
 }
 
-/** Adds the effect of a removed operation. */
+/**
+ * Adds to `part` only the effect of an operation that minimization has removed, without its call and return
+ * times, so that operations that depend on it stay valid.
+ */
 function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
   const timeless = { ...operation, callNs: -Infinity, returnNs: null, returnSequence: null };
   const { input, outcome } = timeless;

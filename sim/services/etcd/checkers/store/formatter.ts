@@ -12,7 +12,7 @@ export class StoreFormatter {
     this.time = time;
   }
 
-  /** `get(x) = "2" by c3` */
+  /** Formats an operation with its result and client: `get(x) = "2" by c3`. */
   name({ input, outcome, process, client }: EtcdOperation): StructuredMessage {
     const responseSuffix = outcome.status === 'ok' ? responseText(input, outcome.output) : '';
     return msg('history/etcd-operation', '{request}{response} by {client}', {
@@ -22,7 +22,10 @@ export class StoreFormatter {
     });
   }
 
-  /** `get(x) = "2" by c3, from 300 ms to 310 ms, at revision 7` */
+  /**
+   * Formats an operation with its result, client, times and revision: `get(x) = "2" by c3, from 300 ms to 310
+   * ms, at revision 7`.
+   */
   line(operation: EtcdOperation): StructuredMessage {
     const { outcome, callNs, returnNs } = operation;
     const name = this.name(operation);

@@ -13,7 +13,10 @@ import type { PackedHistory } from './packed_history.ts';
 import { Cursor, Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** Which keys can, and which must, have changed at open slots. */
+/**
+ * Determines which keys can have changed, and which must have changed, at the revisions that no response
+ * claims (open slots).
+ */
 export class KeyFacts {
   readonly evidence: ReadonlyMap<number, readonly ObservedWrite[]>;
   readonly persisted: ReadonlyMap<number, string>;
@@ -23,9 +26,10 @@ export class KeyFacts {
    */
   readonly calm = new Lists();
   /**
-   * A segment is a range of slots (from, to] between two observed versions of one key. Its `quota` is the
-   * number of changes in it that are neither claimed nor observed. Key k has the segments `segmentStart[k]`
-   * up to `segmentStart[k + 1]`, ascending. Only segments that contain an open slot are kept.
+   * A segment is the range of slots (from, to] between two observed versions of one key. Its `quota` is the
+   * number of puts that the version difference implies, minus those that a response claims or a read
+   * observed. The segments of key k have the indexes from `segmentStart[k]` up to `segmentStart[k + 1]`, in
+   * slot order. Only segments that contain an open slot are kept.
    */
   readonly segmentStart: Int32Array;
   readonly segmentFrom: Int32Array;
@@ -122,14 +126,15 @@ export class KeyFacts {
     return this.gone.above(key, slot - 1);
   }
 
-  /** The first slot from this one on at which a mod revision compare of the key failed. */
+  /** The first slot, at or after `slot`, at which a txn's compare of the key's mod revision failed. */
   differsFrom(key: number, slot: number): number {
     return this.changes.above(key, slot - 1);
   }
 
   /**
-   * Fills `found` with the key's next observation from `slot` on, before its next known write. `mod` is its
-   * current mod revision. `found.at` is Infinity if there is no such observation.
+   * Finds the next observation of the key at or after `slot` and before the key's next known write, and
+   * stores it in `found`. `mod` is the key's current mod revision. `found.at` is Infinity if there is no such
+   * observation.
    */
   next(key: number, slot: number, mod: number, found: NextSeen): void {
     const rewritten = this.rewritten(key, slot);
@@ -168,7 +173,10 @@ export interface NextSeen {
   changed: number;
 }
 
-/** Segments in order of their keys, then slots; those of key k are `start[k]` up to `start[k + 1]`. */
+/**
+ * All segments (see `KeyFacts`) as parallel arrays, sorted by key and then by slot. The segments of key k
+ * have the indexes from `start[k]` up to `start[k + 1]`.
+ */
 interface SegmentColumns {
   readonly start: Int32Array;
   readonly from: Int32Array;
@@ -181,7 +189,10 @@ class Segments {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
   private readonly seen: ObservedWrites;
-  /** Per slot with a single key: how many times that key had changed, including this slot. */
+  /**
+   * For each slot (revision) that changed exactly one key: the number of known changes of that key up to and
+   * including this slot.
+   */
   private readonly ordinal: Int32Array;
   private readonly moreOrdinals = new Map<number, Map<number, number>>();
   // Per key: the number of changes so far, and the last observed version.
@@ -192,7 +203,7 @@ class Segments {
   private readonly base: Int32Array;
   /** The bounds of each key's segments. */
   private readonly ends = new Lists();
-  /** The quotas of the same segments. */
+  /** For each segment in `ends`: how many puts in it are unaccounted for (see `KeyFacts.quota`). */
   private readonly quotas = new Lists();
 
   constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {

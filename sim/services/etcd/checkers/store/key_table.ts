@@ -2,7 +2,10 @@
 import { type ByteString, compareStrings } from '../../../../../core/base/bytes.ts';
 import { type LeaseId, noLease, toTheEnd } from '../history/etcd_history.ts';
 
-/** Numbers keys in order of first use, and sorts them in byte order for ranges. */
+/**
+ * Assigns each key a number, in order of first use. It also keeps the keys sorted in byte order for range
+ * lookups.
+ */
 export class KeyTable {
   readonly keys: ByteString[] = [];
   private readonly ids = new Map<string, number>();
@@ -69,14 +72,15 @@ export class KeyTable {
 }
 
 /**
- * Numbers leases and records when they were granted. An id may be granted again after its lease ended. A
- * grant produces no revision: it follows the revision in its response.
+ * Assigns each lease id a number, and records the revisions at which the lease was granted. An id may be
+ * granted again after its lease ended. A grant does not produce a revision, so it is ordered after the
+ * revision in its response.
  */
 export class LeaseTable {
   readonly leases: LeaseId[] = [];
   /**
-   * Per lease: the revisions at which it was granted (`grants`), and those from which it may have been
-   * (`maybe`).
+   * Per lease: `grants` lists the revisions at which it was certainly granted. `maybe` lists the earliest
+   * possible revision of each grant whose outcome or revision is unknown.
    */
   private readonly grants: number[][] = [];
   private readonly maybe: number[][] = [];
@@ -98,7 +102,7 @@ export class LeaseTable {
     return id;
   }
 
-  /** The lease's number; -1 for none. Every lease of the history is known. */
+  /** Returns the lease's number, or -1 for "no lease". Every lease id in the history has a number. */
   find(lease: LeaseId | undefined): number {
     return lease === undefined || lease === noLease ? -1 : (this.ids.get(lease) ?? -1);
   }

@@ -32,8 +32,8 @@ export interface LeaseLife {
   /** The grant, then the renewals that returned a TTL, in call order. */
   readonly holds: Hold[];
   /**
-   * `ends` lists the revokes that did or may have ended it. `maybeRenewed` lists the renewals without a
-   * response.
+   * `ends` lists the revokes that ended the lease or may have ended it. `maybeRenewed` lists the renewals
+   * that got no response.
    */
   readonly ends: EtcdOperation[];
   readonly maybeRenewed: EtcdOperation[];
@@ -137,16 +137,22 @@ const stallNs = electionNs;
 /** After leading for this long, a leader is assumed to have applied its log, even if no renewal proves it. */
 const lagNs = 5 * nsPerSecond;
 
-/** The evidence for one term's leadership, from when it is certain until it is last observed. */
+/**
+ * The evidence in a history that one term had an active leader, from the time that is certain until the
+ * term's last response.
+ */
 class Leadership {
   /** The times of a chain of quorum operations, each called after the previous one returned. */
   private readonly calls: number[] = [];
   private readonly returns: number[] = [];
-  /** A similar chain of renewals. */
+  /** The times of a chain of lease renewals, each called after the previous one returned. */
   private readonly renewalCalls: number[] = [];
   private readonly renewalReturns: number[] = [];
 
-  /** Must be called in order of return. */
+  /**
+   * Records a completed operation that needed a quorum, unless it overlaps the previous one. Operations must
+   * be added in the order in which they returned.
+   */
   addQuorum(callNs: number, returnNs: number): void {
     if (callNs < (this.returns.at(-1) ?? 0)) return;
     this.calls.push(callNs);
@@ -160,9 +166,11 @@ class Leadership {
   }
 
   /**
-   * When the term certainly has a leader. A member may report a term that it just learned from a candidate,
-   * in a response that an older leader produced. Each member can do that once, so one of the first
-   * `membersMax + 1` responses comes from this term's leader.
+   * The time by which this term certainly had a leader.
+   *
+   * One response with this term does not prove it: a member may have just learned the term from a candidate
+   * and put it on a response that an older leader produced. Each member can do that only once, so at least
+   * one of the first `membersMax + 1` responses comes from this term's leader.
    */
   get certainNs(): number {
     return this.returns[membersMax] ?? Infinity;
@@ -174,9 +182,12 @@ class Leadership {
   }
 
   /**
-   * When the leader's lease timers were certainly running and covered everything completed before `afterNs`.
-   * A renewal proves that, because it waits until the leader has applied its committed entries. Otherwise
-   * `lagNs` must pass. An older leader can still renew until it steps down, which takes at most `stepDownNs`.
+   * Returns a time by which this leader was certainly running the expiry timers of all leases granted before
+   * `afterNs`.
+   *
+   * A successful renewal proves that, because the leader first waits until it has applied its committed
+   * entries. Without a renewal, it is assumed after `lagNs`. Renewals count only after `stepDownNs`, because
+   * an older leader can still serve them until it steps down.
    */
   clockRunsNs(afterNs: number, stepDownNs: number): number {
     const fromNs = Math.max(afterNs, this.certainNs + stepDownNs);
@@ -246,7 +257,7 @@ const spreadPerSecond = 750;
 /** etcd's minimum TTL: one and a half election timeouts. */
 const shortestNs = (3 * electionNs) / 2;
 const million = 1_000_000;
-/** With a slower clock than this, no deadline is checked. */
+/** If a member's clock may be slower than this (half speed), late lease expiry is not checked. */
 const slowestPpm = million / 2;
 
 interface FoundAlive {
@@ -282,7 +293,8 @@ export class LeaseDeadlines {
   foundAlive(life: LeaseLife): FoundAlive | null {
     let isBounded = false;
     for (const [term, reign] of this.reigns) {
-      // A new leader restarts the TTL, so earlier renewals do not matter. `under` handles the later ones.
+      // A new leader restarts the TTL, so renewals from before its term do not matter. The method `under`
+      // accounts for renewals during the term.
       const [grant] = life.holds;
       const runsNs = reign.clockRunsNs(grant?.operation.returnNs ?? Infinity, this.longestNs(2 * electionNs));
       if (runsNs === Infinity) continue;

@@ -26,11 +26,14 @@ import { msg, type StructuredMessage } from '../../../../base/message.ts';
  */
 type LeaseInput = 'grant' | 'grantOverKeys' | 'end' | 'use';
 type LeaseOutput = 'done' | 'refused';
-/** An operation's index, and its meaning for the lease. */
+/**
+ * One operation as it affects a lease: its index in the history, what it does to the lease, and its result
+ * (undefined without a response).
+ */
 type LeaseEvent = readonly [number, LeaseInput, LeaseOutput | undefined];
 type LeaseOperation = Operation<LeaseInput, LeaseOutput>;
 
-/** The state is whether the lease exists. */
+/** The sequential model of one lease. Its state is a boolean: whether the lease exists. */
 const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
   initial: false,
   key: Number,
@@ -47,15 +50,16 @@ const [stepsMax, stepsEach] = [100_000, 20];
 
 export interface LeaseClash extends RealTimeClash {
   /**
-   * The slots that the search assigned to open operations, latest first. A different assignment may avoid the
-   * conflict.
+   * The search's guesses that contribute to the conflict, latest first. A guess assigns a write without a
+   * response to a revision. Different guesses may avoid the conflict.
    */
   readonly guesses: readonly Guess[];
 }
 
 /**
- * `makers` gives the operation that produced each slot. Returns `unknown` if the budget ran out for some
- * lease.
+ * Checks that the operations on each lease have a valid order. `makers` gives the operation that produced
+ * each revision. Returns the first conflict, null if there is none, or `unknown` if the search budget ran out
+ * for some lease.
  */
 export function checkLeases(
   plan: PackedHistory,
@@ -105,7 +109,10 @@ function lastKeyReads(plan: PackedHistory): Map<LeaseId, number> {
   return last;
 }
 
-/** Builds the conflict, with as few open puts as possible. */
+/**
+ * Describes a conflict among a lease's operations, blaming as few guesses as possible. A guess here is the
+ * assumption that a put without a response took effect with this lease.
+ */
 function guessedClash(
   lease: LeaseId,
   events: readonly LeaseEvent[],
@@ -114,7 +121,8 @@ function guessedClash(
 ): LeaseClash {
   const uses = events.filter((each) => places.isGuessedUse(each));
   const sure = places.inTime(events.filter((each) => !places.isGuessedUse(each)));
-  // A real-time conflict does not depend on any guess.
+  // If the operations conflict in real time even without the guessed puts, no other guess can avoid the
+  // conflict.
   if (isWrong(sure)) return { ...clashOf(lease, sure), guesses: [] };
   let needed = events;
   for (const left of [uses, ...uses.slice(0, othersMax).map((each) => [each])]) {
@@ -132,8 +140,8 @@ function guessedClash(
 }
 
 /**
- * If an open revoke was assigned a revision, returns a completed revoke of the same lease at that revision,
- * which fits equally well.
+ * If the search assigned this revision to a revoke without a response, returns a completed revoke of the same
+ * lease that reported this revision, because it explains the revision equally well. Otherwise returns null.
  */
 function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: number): number | null {
   const { input, outcome } = plan.at(maker);
@@ -148,9 +156,9 @@ function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: nu
 }
 
 /**
- * Reassigns revisions among a lease's open ends (revokes and expiries), because the search picks one
- * arbitrarily. Each revision goes to the last-called end that fits, which leaves the earliest for ends that
- * produced no revision.
+ * Reassigns revisions among a lease's revokes without a response and its expiries, because the search picks
+ * one of them arbitrarily. Each revision goes to the last-called operation that fits. The earlier ones remain
+ * available to explain a lease that ended without keys, and so without a revision.
  */
 function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number, number>): void {
   const ends = new Map<LeaseId, number[]>();
@@ -180,8 +188,8 @@ function isWrong(operations: readonly LeaseOperation[]): boolean {
 }
 
 /**
- * Interprets an operation on a single lease. Returns null if it reveals nothing. `isMaker` is true if the
- * replay assigned it a revision.
+ * Translates an operation into its effect on a single lease. Returns null if the operation reveals nothing
+ * about any one lease. `isMaker` is true if the replay assigned a revision to the operation.
  */
 function leaseEventOf(
   operation: EtcdOperation,
@@ -233,14 +241,17 @@ class Places {
   }
 
   /**
-   * Whether this is an open put. That its lease existed is only as certain as the guess that it produced its
-   * revision.
+   * Whether the event is a put with this lease that got no response. Such a put proves that the lease existed
+   * only if the search guessed correctly that it took effect.
    */
   isGuessedUse([i, input]: LeaseEvent): boolean {
     return input === 'use' && this.plan.at(i).outcome.status !== 'ok';
   }
 
-  /** The operations timed by revision and by real time. Each view has constraints that the other lacks. */
+  /**
+   * Returns two versions of the lease's history: one ordered by revisions and one by real time. Both are
+   * checked, because each has constraints that the other lacks.
+   */
   views(events: readonly LeaseEvent[]): LeaseOperation[][] {
     return [this.amongRevisions(events), this.inTime(events)];
   }
@@ -253,7 +264,7 @@ class Places {
       input,
       callNs: callNs[i] as number,
       callSequence: callSequence[i] as number,
-      // The time at which a client gave up is not a bound.
+      // An operation without a response may take effect after its client gave up, so it has no return time.
       returnNs: this.plan.at(i).outcome.status === 'ok' ? (returnNs[i] as number) : Number.MAX_VALUE,
       returnSequence: returnSequence[i] as number,
       outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output },
@@ -261,7 +272,8 @@ class Places {
   }
 
   /**
-   * Assigns times that encode positions among the revisions. Between two revisions, real time breaks ties.
+   * Converts the events to operations whose call and return times encode their positions among the revisions.
+   * Real time only orders events that lie between the same two revisions.
    */
   amongRevisions(events: readonly LeaseEvent[]): LeaseOperation[] {
     const { callNs, callSequence, returnNs, returnSequence, role, revision } = this.plan.columns;

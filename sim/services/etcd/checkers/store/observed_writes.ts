@@ -1,6 +1,7 @@
 /**
- * Collects what reads, watch events and WALs reveal about open slots: which key changed there, and to what.
- * Also infers missing changes: a key that was absent and later exists must have been put in between.
+ * Collects what reads, watch events and WALs reveal about open slots (revisions that no response claims):
+ * which key changed there, and to which value. Also infers missing changes. For example, a key that was
+ * absent and later exists must have been put in between.
  */
 import type { DeleteRangeRequest, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
@@ -33,11 +34,12 @@ export interface ObservedWrite {
 }
 
 /**
- * Observations about slots and keys, collected only if there are open slots. The per-key lists omit entries
- * with no open slot since the previous entry.
+ * What the history's observations reveal about each slot and key. It is built only if some revision is
+ * claimed by no response (an open slot). To save memory, a per-key list omits an entry unless an open slot
+ * lies between it and the previous entry.
  */
 export class ObservedWrites {
-  /** Per open slot. */
+  /** Per open slot: the observations of the change that produced it. */
   readonly evidence = new Map<number, ObservedWrite[]>();
   /** Per open slot: the formatted request that the members' WALs hold for it. */
   readonly persisted = new Map<number, string>();
@@ -47,7 +49,10 @@ export class ObservedWrites {
   readonly absent = new Lists();
   /** Per key: the slots at which only its existence was observed. */
   readonly present = new Lists();
-  /** Per key: the slots at which its mod revision was observed to differ from `other`. */
+  /**
+   * Per key: the slots at which a txn's compare of its mod revision failed. Each entry's `other` is the mod
+   * revision that the compare expected.
+   */
   readonly differs = new Lists();
   /** Per slot: the key observed to be put there, or -1. */
   readonly seenKey: Int32Array;
@@ -59,7 +64,10 @@ export class ObservedWrites {
   /** The same data for further keys put at the same slot. */
   readonly seenMore = new Map<number, Map<number, number>>();
   readonly moreVersions = new Map<number, Map<number, readonly [number, number]>>();
-  /** Per slot: the keys that a known non-plain write changed. */
+  /**
+   * Per slot: the keys that its write changed, if that write is known and is not a simple single-key (plain)
+   * operation.
+   */
   readonly changedKeys = new Map<number, number[]>();
   readonly missing: MissingChanges;
   // Per key: the last slot added to each list, or -1.
@@ -110,7 +118,10 @@ export class ObservedWrites {
     this.missing.finish(plan, this.writes, this.absent);
   }
 
-  /** If only one open swap can have written an observed value, its expected mod revision must have held. */
+  /**
+   * Infers further observations. If only one compare-and-swap without a response can have written an observed
+   * value, that swap succeeded, so the key had the mod revision that the swap expected.
+   */
   private deduce(): void {
     const { plan, slots } = this;
     if (this.evidence.size === 0) return;
@@ -163,8 +174,8 @@ export class ObservedWrites {
       for (let b = bucketStart[s] as number; b < end; b++) {
         const i = bucket[b] as number;
         const slot = (mod[i] as number) - initial;
-        // Most reads repeat a known observation. A read of an open slot is always processed, because its
-        // value may differ.
+        // Skip a read that repeats a known observation, as most reads do. A read of a pair written at an open
+        // slot is always processed, because it may report a different value.
         const isKnown =
           plain[i] === Plain.get &&
           slot > 0 &&
@@ -229,8 +240,8 @@ export class ObservedWrites {
   }
 
   /**
-   * Records that a compare found the mod revision of `slot`. The negated initial revision stands for an
-   * absent key.
+   * Records that at slot `at`, a successful compare by operation `i` showed the key's last put to be at
+   * `slot`. A `slot` of `-slots.initial` means mod revision 0, that is, the key was absent.
    */
   private expected(i: number, key: number, slot: number, at: number): void {
     if (slot === -this.slots.initial) return this.sawAbsent(key, at);
@@ -238,7 +249,10 @@ export class ObservedWrites {
     if (this.slots.owner[slot] === -1) this.add(slot, { key, value: undefined, seenBy: i });
   }
 
-  /** `at` is the slot whose state the operation saw. `made` is the slot that it produced, or -1. */
+  /**
+   * Records what the response of operation `i` reveals. `at` is the slot whose state the operation saw, and
+   * `made` is the slot that it produced, or -1.
+   */
   private visitResponse(
     i: number,
     input: EtcdRequest,
@@ -404,7 +418,10 @@ export class ObservedWrites {
     if (key >= 0) this.note(this.present, this.lastPresent, key, slot);
   }
 
-  /** Adds an entry. Only the first one after each open slot is ever queried, so the rest are skipped. */
+  /**
+   * Adds `slot` to the key's list in `lists`, unless no open slot lies between it and the key's previous
+   * entry. Only the first entry after each open slot is ever queried.
+   */
   private note(lists: Lists, lastOf: Int32Array, key: number, slot: number): void {
     const last = lastOf[key] as number;
     if (last >= 0 && slot >= last && !this.slots.openBetween(last, slot)) return;
@@ -431,7 +448,9 @@ export interface MissingChange {
 class MissingChanges {
   readonly found: MissingChange[] = [];
   private readonly slots: Slots;
-  /** Keys that open slots created. */
+  /**
+   * Per open slot (a revision that no response claims): the key that was observed to have been created there.
+   */
   private readonly openCreates = new Map<number, number>();
   // Per key: its last known state, the slot of that state, and the slot that put it (0 if unknown).
   private readonly state: Uint8Array;
@@ -459,7 +478,7 @@ class MissingChanges {
     this.set(key, State.absent, slot, 0);
   }
 
-  /** Records a change whose result is not tracked. */
+  /** Records that the key changed at this slot, after which it is unknown whether the key exists. */
   changed(key: number, slot: number): void {
     this.set(key, State.unknown, slot, 0);
   }
@@ -469,13 +488,16 @@ class MissingChanges {
     this.set(key, State.absent, slot, 0);
   }
 
-  /** `made` is the slot that put the key, or 0 if not reported. */
+  /**
+   * Records that the key was observed to exist at `slot`. `made` is the slot that put the key, or 0 if not
+   * reported.
+   */
   sawPresent(key: number, slot: number, made: number): void {
     if (this.state[key] === State.absent && made === 0) this.need(key, true, this.at[key] as number, slot);
     this.set(key, State.present, slot, made);
   }
 
-  /** Records that the key's mod revision was not that of slot `made`. */
+  /** Records that at `slot` a compare showed that the key's last put was not at slot `made`. */
   sawOther(key: number, slot: number, made: number): void {
     if (made <= 0) return this.sawPresent(key, slot, 0);
     if (this.madeAt[key] !== made) return;

@@ -41,9 +41,15 @@ export class PackedHistory {
   readonly table = new KeyTable();
   readonly leases = new LeaseTable();
   readonly columns: Columns;
-  /** Operations with role `open` or `revoke`, which can have produced an open slot. */
+  /**
+   * The indexes of the operations that can have produced a revision that no response claims: writes without a
+   * response (`Role.open`) and completed lease revokes (`Role.revoke`).
+   */
   readonly open: number[] = [];
-  /** Operations with role `unnumbered`. */
+  /**
+   * The indexes of the operations whose responses have no usable revision (`Role.unnumbered`), such as errors
+   * and compactions.
+   */
   readonly unnumbered: number[] = [];
   /** Writes of which only the effect is known (`addEffect`). */
   readonly effects = new Set<number>();
@@ -161,7 +167,10 @@ export class PackedHistory {
     return { ...expiry, callNs, callSequence };
   }
 
-  /** Fast path for completed plain operations. */
+  /**
+   * Updates the write count and the highest revision seen for a completed plain (simple single-key)
+   * operation.
+   */
   private countPlain(i: number, role: number): void {
     if (role === Role.write) this.writes++;
     const revision = this.columns.revision[i] as number;

@@ -24,7 +24,10 @@ export interface Clash {
   readonly from: number;
   /** The last revision that can have caused it. */
   readonly until: number;
-  /** A clause: `at revision 7 x is "b", written at revision 5`. */
+  /**
+   * The mismatch as a clause for a violation message, for example `at revision 7 x is "b", written at
+   * revision 5`.
+   */
   readonly text: StructuredMessage;
 }
 
@@ -89,7 +92,10 @@ export class Reads {
     return pair === undefined || this.pair(pair, id, request.keys_only === true);
   }
 
-  /** `shown` is the number of matching keys before the limit applies. */
+  /**
+   * Reports a range response whose `more` flag is wrong. `shown` is the number of matching keys before the
+   * limit applies.
+   */
   private wrongMore(shown: number, more: boolean): false {
     const text = msg(
       'store/wrong-more-flag',
@@ -232,12 +238,13 @@ export class Reads {
       (!keysOnly && pair.value !== store.value[id])
     ) {
       const sure = store.lastSure[id] as number;
-      // The returned pair was certainly overwritten, so no open slot is to blame.
+      // If a write with a response had already overwritten the returned pair, no different choice for an
+      // unclaimed revision can fix the mismatch.
       const isOld = pair.mod_revision !== undefined && pair.mod_revision < sure;
       return this.fail(id, isOld ? this.revision : sure, this.stateAt(name, id));
     }
     if (pair.create_revision !== undefined && pair.create_revision !== store.create[id]) {
-      // No change before both create revisions can resolve the mismatch.
+      // Only a change at or after the lower of the two create revisions can resolve the mismatch.
       const from = Math.min(pair.create_revision, store.create[id] as number) - 1;
       const text = msg(
         'store/create-revision',
@@ -273,7 +280,10 @@ export class Reads {
     return true;
   }
 
-  /** If the pair's mod revision is reported and correct, the cause lies at or before it. */
+  /**
+   * Returns the last revision that can have caused a mismatch in this pair's metadata: the key's mod revision
+   * if the response reports it, otherwise Infinity.
+   */
   private untilLast({ mod_revision }: Pair, id: number): number {
     return mod_revision === undefined ? Infinity : (this.store.mod[id] as number);
   }

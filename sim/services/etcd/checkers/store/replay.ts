@@ -128,7 +128,10 @@ export class Replay {
     return true;
   }
 
-  /** Fast path for a plain open operation. Returns false if it changes nothing. */
+  /**
+   * Fast path that applies a simple single-key (plain) write that got no response. Returns false if the write
+   * would change nothing.
+   */
   runOpen(columns: Columns, i: number, revision: number): boolean {
     const { store } = this;
     const key = columns.key[i] as number;
@@ -183,8 +186,8 @@ export class Replay {
 
   /** Notes a read of a specific revision. `runPast` checks its result when the replay is at that revision. */
   private past(revision: number, isOpen: boolean): boolean {
-    // An open request that reads a future revision would have failed, so it cannot have produced this
-    // revision.
+    // A request that reads a future revision fails. So if this request got no response, it cannot be the one
+    // that produced the current revision.
     if (isOpen && revision >= this.revision) return false;
     this.oldestRead = Math.min(this.oldestRead, revision);
     return true;
@@ -222,7 +225,8 @@ export class Replay {
     if (found !== undefined && !this.reads.previous(id, found)) return false;
     const keepsValue = request.ignore_value === true;
     const value = keepsValue ? (store.value[id] as ByteString) : (request.value ?? emptyByteString);
-    // A kept value depends on the previous writer, so it is not certain.
+    // With `ignore_value`, the value comes from the previous write, which the search may have guessed. So
+    // this put is not marked as certain.
     store.put(id, value, number, this.revision, this.sure && !keepsValue);
     this.changed = true;
     return true;
@@ -273,8 +277,9 @@ export class Replay {
     const { store, leases } = this;
     if (lease < 0 || !this.isAlive(lease)) return false;
     for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
-    // Earlier grants of this lease ended unobserved. A revoke without keys produces no revision, so it may
-    // precede the latest grants.
+    // If the lease id was granted several times, its earlier grants must have ended unobserved, so count them
+    // as ended too. A revoke that deletes no keys produces no revision, so it may precede the grants at the
+    // latest revision.
     const before = leases.surelyGranted(lease, this.changed ? this.revision : this.revision - 1);
     store.end(lease, Math.max((store.ended[lease] as number) + 1, before));
     return true;
@@ -330,7 +335,8 @@ export class Replay {
   private comparedWrongly(request: TxnRequest, succeeded: boolean): boolean {
     const { store, table } = this;
     const verb = succeeded ? msg('store/compares-hold', 'hold') : msg('store/compares-fail', 'do not hold');
-    // Compares are evaluated before any write, so the current state is not the one that they saw.
+    // This txn is nested, and the outer txn has already written. Compares are evaluated before any write, so
+    // the message cannot cite the current state as their input.
     if (this.changed) {
       return this.reads.fail(
         -1,

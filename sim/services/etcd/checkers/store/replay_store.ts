@@ -6,15 +6,21 @@ import { type ByteString, emptyByteString } from '../../../../../core/base/bytes
 
 export class ReplayStore {
   readonly value: ByteString[];
-  /** 0: the key is absent. */
+  /** Per key: its mod revision, or 0 if the key is absent. */
   readonly mod: Int32Array;
   readonly create: Int32Array;
   readonly version: Int32Array;
-  /** Number of the lease, -1 for none. */
+  /** Per key: the number of its lease in `LeaseTable`, or -1 for none. */
   readonly lease: Int32Array;
-  /** Revision of the last change of a key that certainly happened. */
+  /**
+   * Per key: the revision of its last change that certainly happened, as opposed to a change that the search
+   * guessed.
+   */
   readonly lastSure: Int32Array;
-  /** Per lease id: how many of its grants have ended. */
+  /**
+   * Per lease: how many times it has been revoked or has expired. A lease id can be granted again after it
+   * ends.
+   */
   readonly ended: Int32Array;
   private readonly leaseHead: Int32Array;
   private readonly leaseNext: Int32Array;
@@ -55,7 +61,9 @@ export class ReplayStore {
     if (sure) this.lastSure[key] = revision;
   }
 
-  /** The key must exist. */
+  /**
+   * Deletes a key, which must exist. `sure` is false if the search only guessed that this delete happened.
+   */
   remove(key: number, revision: number, sure: boolean): void {
     if (this.logging) this.remember(key);
     this.mod[key] = 0;
